@@ -44,6 +44,7 @@ class Loss:
     moving: Sequence[Volume] = ()  # volumes that are migrated to other nodes
     obstacles: Sequence[str] = ()  # the reasons why `volumes` cannot be migrated
     rebuilt: Sequence[Volume] = ()  # volumes whose data comes back from other copies
+    is_prompt: bool = True  # an approved prompt must read the same later, so it omits the moving end of a WAL archive
 
     @property
     def consenting_addons(self) -> AddonLosses:
@@ -77,6 +78,10 @@ class Loss:
                 lines += [f"{title}:", *(f"  {volume}" for volume in volumes)]
         for view in self.copied:  # omit the backup's age, because an approved prompt must still read the same when it is applied
             when = format_moment(view.taken)
+            if view.wal_until:
+                end = "its WAL archive has its data up to the last archived write" if self.is_prompt else view.backup_details
+                lines.append(f"{view.volume.title}: {end}")
+                continue
             remark = f"; {NEEDS_KEY}" if view.lacks_key else ""
             lines.append(f"{view.volume.title}: backup {view.backup} has its data of {when}{remark}")
             if view.backup == view.backup_of_former:
@@ -118,7 +123,28 @@ def with_copies(context: RunContext, loss: Loss) -> Loss:
     """Return a copy of `loss` that records which of the affected PVCs can be restored from a backup."""
     claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_copied and not volume.redundancy]
     sources = Sources(machines=(), backups=find_backup_copies(context) if claims else ())
-    return replace(loss, copied=[view for view in map(sources.view, claims) if view.backup])
+    views = [view for view in map(sources.view, claims) if view.backup]
+    archived = [each.copy for each in sources.backups if each.copy.log]
+    copied = [_with_wal_end(context, view) if any(copy.is_of(view.volume) for copy in archived) else view for view in views]
+    return replace(loss, copied=copied)
+
+
+def _with_wal_end(context: RunContext, view: VolumeView) -> VolumeView:
+    """Add the time that a restore of this database would reach. If that is unknown, only the volume backup is described."""
+    from sloth.cluster.claims.copies import search_copies  # slow to import
+    from sloth.runtime.backup_location import open_location
+
+    if view.lacks_key or view.backup == view.backup_of_former:
+        return view
+    try:
+        place = open_location(context.options, context.loaded)
+        choice = search_copies(place, context.record, [view.volume.id]).choose(view.volume)
+    except Interrupted:
+        raise
+    except SlothError as error:
+        context.warn(f"cannot tell where the WAL archive of {view.volume.title} ends: {error.summary}")
+        return view
+    return replace(view, wal_until=choice.taken) if choice.replay else view
 
 
 def shorten_outages(outages: Outages, loss: Loss) -> Outages:

@@ -13,11 +13,12 @@ from sloth.backup.timer import WAL_UNIT
 from sloth.backup.wal.reports import READ_REPORTS, Report, parse_reports
 from sloth.health.backups import AREA, list_claims
 from sloth.health.finding import BACK_UP, healthy, warning
+from sloth.health.nodes import known_to_kubernetes
 from sloth.health.view import View
 from sloth.health.volumes import read_claims
 from sloth.model.finding import Finding
 from sloth.model.volume import VolumeCopy
-from sloth.model.words import format_age
+from sloth.model.words import format_age, format_moment
 
 PROBE = f'echo "backup.logs=$({READ_REPORTS})"\n'
 _MAX_LAG = 180  # seconds
@@ -32,6 +33,7 @@ class _Database:
     now: float
     gap: int | None = None  # Unix seconds at which a missing batch ends its WAL archive
     needs_archive: bool = False  # a schedule exists, and the database has had three minutes to store its WAL
+    down_since: int = 0  # Unix seconds by which its node had stopped responding; 0 while the node runs
 
     @property
     def is_covered(self) -> bool:
@@ -41,11 +43,21 @@ class _Database:
         return self.base is not None and self.base.log == self.report.archive
 
     @property
+    def stored_until(self) -> int:
+        """Unix seconds up to which the backup location has every write; 0 if that is not known."""
+        stored = max(self.base.taken if self.base else 0, self.report.safe if self.is_covered else 0)
+        return stored if self.gap is None else self.gap
+
+    @property
+    def is_down(self) -> bool:
+        """Whether its node has stopped. A database whose WAL was stored after that time has outlived its kubelet."""
+        return self.down_since > max(self.stored_until, self.report.safe)
+
+    @property
     def loss(self) -> int | None:
         """Seconds of writes that a restore would lack; None if that is not known."""
-        stored = max(self.base.taken if self.base else 0, self.report.safe if self.is_covered else 0)
-        stored = stored if self.gap is None else self.gap
-        return max(0, int(self.now) - stored) if stored else None
+        end = self.down_since if self.is_down else int(self.now)
+        return max(0, end - self.stored_until) if self.stored_until else None
 
     @property
     def is_current(self) -> bool:
@@ -62,7 +74,8 @@ class _Database:
             return "the database is not running"
         if self.loss is None:
             return "no backup has this database" if self.is_location_read else "what a restore would lose is unknown"
-        return f"a restore would lose up to {format_age(self.loss)} of writes"
+        loss = f"a restore would lose up to {format_age(self.loss)} of writes"
+        return f"{loss}, from before its node was found down at {format_moment(self.down_since)}" if self.is_down else loss
 
 
 def describe_databases(view: View) -> list[dict[str, Any]]:
@@ -96,7 +109,7 @@ def _judge(database: _Database) -> Finding:
     is_silent = bool(report.node) and database.now - report.time > _MAX_LAG
     if is_silent or report.state == "failed" or (report.state == "shipped" and database.is_covered):
         cause = report.problem if report.problem and not is_silent else "it is late"
-        hint = f"sloth ssh {report.node} -- journalctl -u {WAL_UNIT} -n 50"
+        hint = "sloth recover" if database.is_down else f"sloth ssh {report.node} -- journalctl -u {WAL_UNIT} -n 50"
         return warning(AREA, claim, f"its WAL is not stored ({cause}): {loss}", hint, code="backup-log-behind")
     if report.need == "off" or not report.node:
         return warning(
@@ -110,6 +123,7 @@ def _list_databases(view: View) -> list[_Database]:
     copies = {stored.copy.volume: stored.copy for stored in reversed(good_copies(view.backups.rows))}
     created = {claim.volume.claim: claim.volume.created for claim in read_claims(view) or () if claim.is_database}
     has_schedule = bool(installed_schedule(view.record)[1])  # the control plane keeps no WAL
+    down = _find_down_times(view)
     restored = proof(view.record, "restored")
     databases = []
     for claim, volume in list_claims(view, view.spec.backup).items():
@@ -120,5 +134,14 @@ def _list_databases(view: View) -> list[_Database]:
         gap = chain.until if base and chain and (chain.has_gap or report.is_ahead_of(base.log, chain.last)) else None
         born = datetime.fromisoformat(created[claim]).timestamp() if created.get(claim) else 0
         needs_archive = has_schedule and view.cluster_now - max(report.safe, born, restored.at if restored else 0) > _MAX_LAG
-        databases.append(_Database(claim, report, base, bool(view.backups.address), view.cluster_now, gap, needs_archive))
+        is_read = bool(view.backups.address)
+        databases.append(_Database(claim, report, base, is_read, view.cluster_now, gap, needs_archive, down.get(claim, 0)))
     return databases
+
+
+def _find_down_times(view: View) -> dict[str, int]:
+    """Map the PVCs on nodes that neither Kubernetes nor sloth can reach to the time at which Kubernetes noticed that."""
+    silent = {name: node.silent_since for name, node in known_to_kubernetes(view).items() if node.silent_since}
+    times = {name: int(datetime.fromisoformat(since).timestamp()) for name, since in silent.items() if not view.answered(name)}
+    local = [claim.volume for claim in read_claims(view) or () if len(claim.volume.nodes) == 1] if times else []
+    return {volume.claim: times.get(volume.nodes[0], 0) for volume in local}

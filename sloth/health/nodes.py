@@ -19,7 +19,8 @@ _DELETED = "deleted"
 COLUMNS = (
     '{.metadata.name}{"\\t"}{.status.nodeInfo.kubeletVersion}{"\\t"}{.spec.unschedulable}{"\\t"}'
     '{range .status.conditions[*]}{.type}={.status} {end}{"\\t"}'
-    "{.metadata.labels." + NO_BALANCERS_LABEL.replace(".", "\\.") + '}{"\\n"}'
+    "{.metadata.labels." + NO_BALANCERS_LABEL.replace(".", "\\.") + '}{"\\t"}'
+    '{.status.conditions[?(@.status=="Unknown")].lastTransitionTime}{"\\n"}'
 )
 
 
@@ -31,16 +32,23 @@ class KubeNode:
     cordoned: bool
     conditions: Mapping[str, str]  # Ready -> True | False | Unknown
     exclusion: str  # value of NO_BALANCERS_LABEL
+    silent_since: str = ""  # when Kubernetes noticed that the kubelet had stopped reporting, in RFC 3339
 
 
 def read(text: str) -> dict[str, KubeNode]:
     """Parse nodes by name; skip other lines."""
     found = {}
     for line in text.splitlines():
-        cells = [*line.split("\t"), ""]  # an empty last column may have been stripped
-        if len(cells) in (5, 6):
+        cells = [*line.split("\t"), "", ""]  # empty last columns may have been stripped
+        if len(cells) in (6, 7, 8):
             conditions = dict(word.partition("=")[::2] for word in cells[3].split())
-            found[cells[0]] = KubeNode(version=cells[1], cordoned=cells[2] == "true", conditions=conditions, exclusion=cells[4])
+            found[cells[0]] = KubeNode(
+                version=cells[1],
+                cordoned=cells[2] == "true",
+                conditions=conditions,
+                exclusion=cells[4],
+                silent_since=max(cells[5].split(), default=""),
+            )
     return found
 
 

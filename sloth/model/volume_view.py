@@ -12,7 +12,7 @@ from typing import Any, Literal
 from sloth.model.node import Lease
 from sloth.model.record import Record
 from sloth.model.volume import LOSS_ACCEPTED, Volume, VolumeCopy
-from sloth.model.words import format_age
+from sloth.model.words import format_age, format_moment
 
 # unknown: its node did not answer, or only its pool's volume is left.
 # unchecked: it is no folder on one node, so only its driver knows.
@@ -63,6 +63,7 @@ class VolumeView:
     lacks_key: bool = False  # only another computer can open that backup
     backup_with_files: str = ""  # the newest whose copy is not empty
     taken: int = 0  # of the newest copy, in Unix seconds
+    wal_until: int = 0  # Unix seconds up to which a restore replays a database's WAL archive; 0 if that was not read
     backup_of_former: str = ""  # the newest with data of an earlier volume of its claim, unless this one continues it
 
     @property
@@ -103,6 +104,9 @@ class VolumeView:
         """What the backups have of it, for people."""
         if not self.backup:
             return ""
+        if self.wal_until:
+            end, age = format_moment(self.wal_until), format_age(max(0, int(time.time()) - self.wal_until))
+            return f"its WAL archive has every write up to {end} ({age} ago), so only later writes are lost"
         age = f", {format_age(max(0, int(time.time()) - self.taken))} old" if self.taken else ""
         parts = [f"backup {self.backup} {'has an empty copy' if self.is_copy_empty else 'contains its data'}{age}"]
         if self.is_copy_empty and self.backup_with_files:

@@ -49,6 +49,7 @@ def mark_kept_folders(context: RunContext) -> None:
 
 
 def _restore(context: RunContext) -> tuple[list[ClaimResult], list[SlothError]]:
+    from sloth.cluster.claims.clients import resume_clients
     from sloth.cluster.claims.copies import read_copies
     from sloth.cluster.claims.databases import finish_databases
     from sloth.cluster.claims.request import Wanted
@@ -77,7 +78,8 @@ def _restore(context: RunContext) -> tuple[list[ClaimResult], list[SlothError]]:
     database_errors = finish_databases(context, changed)
     if database_errors:  # the next `up` then fails too, until the databases start
         context.save(context.record.with_unproven(_list_database_entries(context, changed)))
-    return changed, [*(result.error for result in changed if result.error), *database_errors]
+    errors = database_errors or resume_clients(context, changed)[1]
+    return changed, [*(result.error for result in changed if result.error), *errors]
 
 
 def _list_database_entries(context: RunContext, results: list[ClaimResult]) -> list[str]:

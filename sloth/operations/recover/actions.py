@@ -35,6 +35,7 @@ from sloth.managed.refusals import NO_RECOVERY
 from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, Kind
 from sloth.model.goal import name_request
 from sloth.model.gone_node import REPLACING_DELETES, advise_replacement
+from sloth.model.node_selection import is_ready
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
@@ -48,9 +49,11 @@ from sloth.operations.recover.copies import LostCopies
 from sloth.operations.recover.diagnosis import APPLYING_RECORD, Problem
 from sloth.operations.recover.flow import diagnosis
 from sloth.operations.recover.move import with_unfinished_move
+from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 from sloth.phases.unfinished import explain_unchecked_import, find_blocker, find_replacement, is_unchecked_import
 from sloth.phases.volume_guard import describe_return
+from sloth.runtime.applications import query_api
 from sloth.runtime.applied_spec import find_applied, index_addons
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.sync.older_spec import is_any, is_in_spec
@@ -76,7 +79,7 @@ def recover_cluster(
             return _describe_success(context, found, Aftermath() if dry_run else restore_lost(context, []))
         _announce_spec(context, plan)
         if dry_run:
-            loss = with_copies(context, _find_loss(context, found))
+            loss = replace(with_copies(context, _find_loss(context, found)), is_prompt=False)
             return _describe_problems(context, found, loss, _foresee_refusal(context, found, plan, lose_volumes=lose_volumes))
         loss = _review(context, found, plan, lose_volumes=lose_volumes)
         repairs = f"{_listed(context, found)}\n{len(plan)} of {len(found)} problems can be repaired now."
@@ -323,9 +326,13 @@ def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
     first = found[0]
     lines, hint = [_listed(context, found)], first.command
     silent = [problem.node for problem in found if problem.kind == "node-silent" and problem.cure == "replace"]
-    lines += _describe_silent(context, silent) if silent else []
+    loss = with_copies(context, find_loss(context, silent, strays=False)) if silent else Loss()
+    lines += _describe_silent(context, silent, loss)
     lines += [REPLACING_DELETES] if any(problem.cure == "replace" for problem in found) else []
-    if first.node in silent and first.kind == "node-silent":  # silence alone is no reason to replace it
+    if _is_database_down(context, loss):
+        lines.append("the database is down until you restore it with the next command; if its node is back first: sloth up")
+        hint = _write_restore_command(loss)
+    elif first.node in silent and first.kind == "node-silent":  # silence alone is no reason to replace it
         lines.append("when it is back, type the next command")
         hint = "sloth up"
     return KubernetesError(
@@ -337,9 +344,8 @@ def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
     )
 
 
-def _describe_silent(context: RunContext, names: Sequence[str]) -> list[str]:
+def _describe_silent(context: RunContext, names: Sequence[str], loss: Loss) -> list[str]:
     """Say what each node has, what the backups have of that, and how to go on without the node."""
-    loss = with_copies(context, find_loss(context, names, strays=False))
     copies = {view.volume.name: view.backup_details for view in loss.copied}
     lines = [loss.error.summary] if loss.error else []
     for lease in (lease for lease in context.record.leases if lease.name in names):
@@ -350,9 +356,23 @@ def _describe_silent(context: RunContext, names: Sequence[str]) -> list[str]:
         lines += [f"{lease.name} has {volume.title}, which {REBUILT}" for volume in loss.rebuilt if lease.name in volume.nodes]
         lines.append(f"if {lease.name} is gone for good: {advise_replacement(lease, has_volumes=bool(volumes))}")
     if loss.copied:
-        command = shlex.join(["sloth", "volumes", "restore", *(view.volume.id for view in loss.copied)])
+        command = _write_restore_command(loss)
         lines += [*describe_return(copies.values()), f"to start their pods on other nodes before that: {command}"]
     return lines
+
+
+def _write_restore_command(loss: Loss) -> str:
+    return shlex.join(["sloth", "volumes", "restore", *(view.volume.id for view in loss.copied)])
+
+
+def _is_database_down(context: RunContext, loss: Loss) -> bool:
+    """Return whether a database with a WAL archive is on a node that is not Ready. On a Ready node, only SSH has failed."""
+    names = {view.volume.nodes[0] for view in loss.copied if view.wal_until}
+    if not names:
+        return False
+    cluster = context.run([Survey()], context.cluster(as_recorded=True))
+    nodes = query_api(context, cluster, "Check nodes", lambda client: client.list("nodes"))
+    return not isinstance(nodes, SlothError) and bool(names - {each["metadata"]["name"] for each in nodes if is_ready(each)})
 
 
 def _build_data(context: RunContext, found: Sequence[Problem], left: Sequence[Problem]) -> dict[str, Any]:
@@ -383,7 +403,8 @@ def _describe_problems(context: RunContext, found: Sequence[Problem], loss: Loss
     data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"refusal": {"code": refusal.code, "summary": refusal.summary, "detail": refusal.detail}} if refusal else {}
     refused = f"the real run is refused ({refusal.code}): {refusal.summary}\n" if refusal else ""
-    step = refusal.hint if refusal and refusal.code == "state/outdated-import" else "sloth recover"
+    is_restore_next = refusal and refusal.hint.startswith("sloth volumes restore ")
+    step = refusal.hint if refusal and (is_restore_next or refusal.code == "state/outdated-import") else "sloth recover"
     step = next(
         (each.command for each in found if each.cure == "by-hand" and (each.may_be_healthy or each.kind == "copy-lost")), step
     )

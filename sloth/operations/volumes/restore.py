@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from sloth.backup.unpack import normalize_member
 from sloth.backup.wal.moment import parse_moment
+from sloth.cluster.claims.clients import list_lost_databases, resume_clients
 from sloth.cluster.claims.copies import Copies, read_one_backup, search_copies
 from sloth.cluster.claims.databases import finish_databases
 from sloth.cluster.claims.new_claim import require_claim_name
@@ -23,6 +24,7 @@ from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.second_spec import guard_protection
+from sloth.runtime.silent_ending import with_errors
 from sloth.runtime.spec import known_spec
 
 _RESTORE = Command("volumes-restore", RECOVERING, on_managed=NO_VOLUMES)
@@ -47,9 +49,11 @@ def restore_volumes(
         results = restore_claims(context, copies, wanted)
         errors = [*(result.error for result in results if result.error), *finish_databases(context, results)]
         raise_all("PVCs cannot be restored", errors)
+        lines, errors = resume_clients(context, results)
     # Until the next backup, the newest one has the data that was just set aside, or the former volume.
     needs_backup = backup or any(result.mounted and result.action != "replaced" for result in results)
-    return _outcome(loaded.spec.name, results, "sloth backup create" if needs_backup else "sloth health")
+    step = errors[0].hint if errors else "sloth backup create" if needs_backup else "sloth health"
+    return with_errors(_outcome(loaded.spec.name, results, step, advice=lines), errors)
 
 
 def restore_path(options: Options, name: str, backup: str, path: str, *, allowed: bool = False) -> Outcome:
@@ -113,6 +117,8 @@ def _build_question(plan: Sequence[ClaimResult]) -> str:
     stopped = ", ".join(result.claim for result in plan if result.mounted and result.action == "replaced")
     if stopped:
         listed += f"The workloads of {stopped} are stopped meanwhile. The present data is moved aside within the volume.\n"
+    if databases := list_lost_databases(plan):
+        listed += f"The Deployments that use {', '.join(databases)} are restarted afterwards.\n"
     if all(result.mounted for result in plan):
         return f"{listed}Continue?"
     if any(result.action in ("filled", "replaced") and not result.mounted for result in plan):

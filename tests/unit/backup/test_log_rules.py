@@ -19,6 +19,7 @@ from sloth.backup.wal.restore import OpenedWal
 from sloth.backup.wal.rewinds import Rewind
 from sloth.errors import KubernetesError
 from sloth.health import database_logs
+from sloth.health.view import NODES
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy
 from tests.unit.backup.material import keys
@@ -93,7 +94,7 @@ def test_batch_without_a_signed_url_is_an_error(monkeypatch):
 def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", copy=COPY):
     """Describe a cluster with a database whose PersistentVolume has this age."""
     created = datetime.fromtimestamp(NOW - age, UTC).isoformat()
-    claim = SimpleNamespace(volume=SimpleNamespace(claim="shop/db", created=created), is_database=True)
+    claim = SimpleNamespace(volume=SimpleNamespace(claim="shop/db", created=created, nodes=("a",)), is_database=True)
     monkeypatch.setattr(database_logs, "list_claims", lambda *_: {"shop/db": "pv", "shop/files": "other"})
     monkeypatch.setattr(database_logs, "read_claims", lambda _: [claim])
     monkeypatch.setattr(database_logs, "installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
@@ -151,3 +152,20 @@ def test_status_trusts_only_a_current_log_that_has_a_base(monkeypatch, age, repo
     findings = [*database_logs.check_logs(view), *database_logs.check_unused_logs(view)]
     assert [finding.code for finding in findings] == [code]
     assert [each["loss"] for each in database_logs.describe_databases(view)] == [loss]
+
+
+@pytest.mark.parametrize(
+    ("noticed", "has_ssh", "loss", "command"),
+    [(540, False, 60, "sloth recover"), (540, True, 600, "sloth ssh"), (700, False, 600, "sloth ssh")],
+    ids=["power cut", "only the kubelet is down", "the kubelet had stopped earlier"],
+)
+def test_time_in_which_the_node_was_off_is_no_loss(monkeypatch, noticed, has_ssh, loss, command):
+    since = datetime.fromtimestamp(NOW - noticed, UTC).strftime("%FT%TZ")
+    facts = {
+        "backup.logs": f"shop/db {NOW} failed - log {NOW - 600} - its node a does not answer|",
+        NODES: f"a\tv1.36.3\t\tReady=Unknown \t\t{since} {since}\nb\tv1.36.3\t\tReady=True",
+    }
+    view = build_view(monkeypatch, [])
+    view.spoken, view.answered = lambda key: [("leader", facts[key])], lambda _: has_ssh
+    [database], [finding] = database_logs.describe_databases(view), database_logs.check_logs(view)
+    assert database["loss"] == loss and finding.hint.startswith(command)
