@@ -136,9 +136,11 @@ def test_node_that_is_cut_off_keeps_its_connections(nodes):
 
 
 def test_peer_that_drops_icmp_is_not_taken_for_dead(nodes):
-    _, a, b, _ = nodes
+    _, a, b, c = nodes
     b("nft 'table ip quiet { chain out { type filter hook output priority 0; ip protocol icmp drop; }; }'")
-    a(f"for _ in $(seq {LONGER_THAN_DETECTION * 2}); do echo | socat -u - UDP:{b.mesh}:9; sleep 0.5; done")
+    # Twice as long, so that a whole pause between WireGuard's keepalives is included. The pings show that `a` is not cut off.
+    send = f"echo | socat -u - UDP:{b.mesh}:9; ping -nqc1 {c.mesh}"
+    a(f"for _ in $(seq {LONGER_THAN_DETECTION * 4}); do {send}; sleep 0.5; done")
     b("nft delete table ip quiet")
     assert not read_log(a)
 
