@@ -230,7 +230,7 @@ values:
       default: {}
     replicas:
       type: integer
-      description: Number of pods that serve.
+      description: Number of pods that serve. A site with a `domain` and no volume gets two by default, if the cluster has several nodes.
       minimum: 0
       maximum: 1000
       default: 1

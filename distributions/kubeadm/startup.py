@@ -26,7 +26,18 @@ _PROBE = {"initialDelaySeconds": 0, "periodSeconds": 1, "failureThreshold": 250}
 # It must be unready by then: kube-proxy keeps the UDP flows to a pod that still counts as serving.
 # One that is only slow becomes unready after 30 s, as with kubeadm's own probe.
 _DNS_PROBE = {"periodSeconds": 1, "failureThreshold": 2, "timeoutSeconds": 15}
-DNS_POD = {"spec": {"containers": [{"name": "coredns", "readinessProbe": _DNS_PROBE}]}}
+# kubeadm only prefers separate nodes, and a rollout or a busy node can outweigh that.
+_DNS_SPREAD = {
+    "maxSkew": 1,
+    "topologyKey": "kubernetes.io/hostname",
+    "whenUnsatisfiable": "DoNotSchedule",
+    "nodeTaintsPolicy": "Honor",  # nodes that are down or cordoned do not count
+    "labelSelector": {"matchLabels": {"k8s-app": "kube-dns"}},
+    "matchLabelKeys": ["pod-template-hash"],
+}
+DNS_POD = {
+    "spec": {"containers": [{"name": "coredns", "readinessProbe": _DNS_PROBE}], "topologySpreadConstraints": [_DNS_SPREAD]}
+}
 _LONG_LEASE = ["--leader-elect-lease-duration=75s", "--leader-elect-renew-deadline=60s", "--leader-elect-retry-period=5s"]
 # Quota and period of cgroup v2, or of v1; without a limit the quota is `max` or -1.
 _BELOW_ONE_CPU = (

@@ -80,8 +80,12 @@ def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
     """Their pods are placed again."""
     scheduler = Scheduler(snapshot, names)
     lost = [pod for name in names for pod in snapshot.by_node[name] if not pod.belongs_to_node]
-    stranded = move_pods(scheduler, lost)
-    volumes = {f"{pod.namespace}/{claim}" for pod in stranded for claim in _list_unreachable_claims(scheduler, pod)}
+    stranded = move_pods(scheduler, [pod for pod in lost if not pod.folders])
+    for pod in (pod for pod in lost if pod.folders):  # the scheduler would start it elsewhere, but without its data
+        stranded[pod] = Stranded(pod=f"{pod.namespace}/{pod.name}", why=f"its volume {pod.folders[0]} is a hostPath")
+    volumes = {
+        f"{pod.namespace}/{claim}" for pod in stranded for claim in (*_list_unreachable_claims(scheduler, pod), *pod.folders)
+    }
     members = [each for each in scheduler.nodes.values() if each.is_control_plane]
     members_left = sum(each.ready for each in members)
     quorum = not members or members_left > len(members) // 2

@@ -50,7 +50,7 @@ from sloth.applications.postgres import create_password, find_server, lacks_pass
 from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait
-from sloth.applications.spread import keeps_pods, leaves_dead_node, without_tolerations
+from sloth.applications.spread import keeps_pods, may_add_pod, with_database_placement, with_dns_targets, with_placement
 from sloth.applications.stages import Stages
 from sloth.applications.switch import Switch, Version, find_migration
 from sloth.catalogue.apply_set import retry_until_admitted
@@ -82,6 +82,7 @@ class TemplateAddon(ExternalAddon):
 
     def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:
         self._app = Application.from_entry(wanted.spec)
+        self._dns_targets = wanted.dns_targets
         read_entry_ahead(self._app, client)
         super().__init__(wanted, client, earlier)
         self._database = self._app.database if has_own_database(self._spec) else ""
@@ -139,10 +140,13 @@ class TemplateAddon(ExternalAddon):
             secrets = keep_newer_secrets(entry, secrets, outdated, client, warn)
         self._secrets, self._kept = secrets, read_kept(self._claim, self._live_web)
         refuse_replicas(entry.name, entry.values, self._kept)
+        is_due = entry.default_replicas > 1 and not (self._kept or list_folders(entry.values))
+        self._default_replicas = 2 if is_due and may_add_pod(entry, self._live_web, self._deployed, client) else 1
         return self._render_entry(self._kept)
 
     def _render_entry(self, declared: Sequence[str]) -> list[Object]:
         entry = self._spec.with_image(IMAGE_PLACEHOLDER) if self._app.image else self._spec
+        entry = replace(entry, default_replicas=self._default_replicas)
         folders = [*list_folders(entry.values), *declared]
         layout = read_layout(self._claim, self._live_web, folders) if folders else {}
         objects = render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
@@ -150,11 +154,11 @@ class TemplateAddon(ExternalAddon):
 
     def _adapt_templates(self, objects: Sequence[Object], written: Application) -> list[Object]:
         """Postpone the new defaults that would replace running pods, until an edit of the entry replaces the pods anyway."""
-        if self._live_web and not leaves_dead_node(self._live_web):
-            plain = self._isolation.adapt_templates(without_tolerations(objects), self._live_web)
-            if keeps_pods(written, plain, read_configuration(self._deployed)):
-                return plain
-        return self._isolation.adapt_templates(objects, self._live_web)
+        objects = with_database_placement(self._app, objects, self._live_server)
+        plain = self._isolation.adapt_templates(objects, self._live_web)
+        if self._live_web and keeps_pods(written, plain, read_configuration(self._deployed), self._live_web):
+            return plain
+        return self._isolation.adapt_templates(with_placement(self._app, objects), self._live_web)
 
     def _keep_image_folders(self, build: Build, say: Say) -> None:
         """Add the VOLUMEs of this build to the PVC, if the application can have one."""
@@ -170,7 +174,7 @@ class TemplateAddon(ExternalAddon):
             say(f"its image keeps data in {', '.join(added)}, which every restart discards: add that path to `volume`")
             return
         objects = self._complete_objects(self._render_entry([*self._kept, *added]))
-        objects = self._isolation.adapt_templates(objects, self._live_web)
+        objects = self._adapt_templates(objects, self._configuration.application)
         claim = next(item for item in objects if (item["kind"], name_of(item)) == (_CLAIM, f"{self._name}-data"))
         if self._claim or list_folders(self._spec.values) or can_provision(claim, self._client):
             say(f"the PVC {name_of(claim)} keeps {', '.join(added)}, which the image declares as a VOLUME")
@@ -226,6 +230,7 @@ class TemplateAddon(ExternalAddon):
         data |= {CONFIGURATION: self._configuration.encode()} if self._web else {}
         self._marker = render_marker(self._app, data)
         objects = with_wait(self._isolation.with_policies(objects), self._name, self._wait)
+        objects = with_dns_targets(objects, self._dns_targets)
         self._migration = next((item for item in objects if item["kind"] == "Job"), None)
         self._objects = [*(item for item in objects if item is not self._migration), self._marker]
 

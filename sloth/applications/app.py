@@ -24,6 +24,7 @@ from sloth.applications.folders import (
 )
 from sloth.applications.network_policy import render_policy, select_ingress_controllers
 from sloth.applications.parts import render_part
+from sloth.applications.pods import SECOND_POD
 from sloth.applications.postgres import DATABASE, render_database
 from sloth.applications.texts import Secrets, Variables, escape, has_reference, list_text_errors
 from sloth.catalogue.folder import APP, POSTGRES, read_template
@@ -135,7 +136,8 @@ class _App:
         if values["migrate"]:
             pod = self._render_pod("migration", {"command": values["migrate"]}, restart="Never")
             objects += self._render("migration", name=f"{name}-migration", labels=self._label("migration"), pod=pod)
-        objects += self._render_process(name, self._render_pod("web", {"command": values["command"]}), values["replicas"])
+        replicas = self._entry.values.get("replicas", 1 if values["hasVolume"] else self._entry.default_replicas)
+        objects += self._render_process(name, self._render_pod("web", {"command": values["command"]}), replicas)
         for worker, settings in list_workers(values).items():
             pod = self._render_pod(f"worker-{worker}", settings)
             objects += self._render_process(f"{name}-{worker}", pod, settings.get("replicas", 1))
@@ -159,7 +161,7 @@ class _App:
                 objects += self._render("route", labels={PART_OF: name}, **route)
         if self._domains:
             site = {"issuer": values["issuer"], "ingress_class": values["ingressClass"], "path": get_path(self._entry.values)}
-            site |= {"redirects": list_redirects(values), "tls_secret": values["tlsSecret"]}
+            site |= {"redirects": list_redirects(values), "tls_secret": values["tlsSecret"], "retries": True}
             objects += render_domain(name, self._entry.namespace, {PART_OF: name}, self._domains, service=name, **site)
         return objects
 
@@ -170,13 +172,16 @@ class _App:
         return {**self._all_pods, PART_OF: self._entry.name, COMPONENT: component}
 
     def _render_process(self, name: str, pod: Object, replicas: int) -> list[Object]:
+        annotations = {IMAGE_FOLDERS: self._values["declared"]} if self._values["declared"] else {}
+        if name == self._entry.name and replicas > 1 and "replicas" not in self._entry.values:
+            annotations[SECOND_POD] = "true"
         return self._render(
             "process",
             name=name,
             labels=pod["metadata"]["labels"],
             pod=pod,
             replicas=replicas,
-            metadata={"annotations": {IMAGE_FOLDERS: self._values["declared"]}} if self._values["declared"] else {},
+            metadata={"annotations": annotations} if annotations else {},
             overlaps=self._overlaps,
             strategy="RollingUpdate" if self._overlaps else "Recreate",
             isSpread=replicas > 1 and not self._values["hasVolume"],  # on one node, a budget would block its drain
@@ -197,7 +202,6 @@ class _App:
             opensVolume=values["hasVolume"] and not values["user"],
             preparesVolume=bool(values["fill"] or (values["hasVolume"] and not values["user"])),
             restartPolicy=restart,
-            isMovable=restart == "Always" and not values["hasVolume"],
             dropsRaw=self._entry.is_isolated,
             context=self._render_context() or "",
             **{"command": [], "args": []} | {"args" if values["entrypoint"] is None else "command": list(map(escape, words))},

@@ -90,12 +90,14 @@ def render_domain(
     path: str = "/",
     redirects: Sequence[str] = (),
     tls_secret: str = "",
+    retries: bool = False,
 ) -> list[Object]:
     """Return the objects that route the domains to the Service's port `http`, and redirect other names to the first domain."""
     hosts = [*domains, *redirects]
     # Let's Encrypt refuses an order with a name that one of its wildcards already covers.
     certified = [host for host in hosts if is_wildcard(host) or f"*.{host.partition('.')[2]}" not in hosts]
-    middlewares = [name_in_traefik(namespace, name, each) for each in (("redirect", "https") if redirects else ("https",))]
+    used = {"redirect": bool(redirects), "https": True, "retry": retries}
+    middlewares = [name_in_traefik(namespace, name, each) for each, is_used in used.items() if is_used]
     names = "|".join(map(re.escape, redirects))
     is_local = all(host.endswith(".localhost") for host in hosts)
     backend = {"service": {"name": service, "port": {"name": "http"}}}
@@ -120,6 +122,7 @@ def render_domain(
         plainUrl=r"^http://([^/:]+)(?::[0-9]+)?(/.*)$" if is_local else "",
         secureUrl="https://${1}${2}",
         isTraefik=ingress_class == TRAEFIK,
+        retries=retries and ingress_class == TRAEFIK,
         priority=_choose_priority(domains, path) if ingress_class == TRAEFIK else "",
     )
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared, normalize
-from sloth.applications.pods import get_container
+from sloth.applications.pods import get_container, has_second_pod
 from sloth.catalogue.source import Object
 from sloth.errors import UsageError
 from sloth.kube import ApiError
@@ -63,7 +63,8 @@ def list_unkept(web: Object, declared: Iterable[str]) -> list[str]:
 
 def may_share_volume(values: Mapping[str, Any], live_web: Object | None) -> bool:
     """Return whether one PVC can serve the site. Replicas that had separate files could damage an embedded database."""
-    return is_shared(values) or max(values.get("replicas", 1), live_web["spec"]["replicas"] if live_web else 0) <= 1
+    running = live_web["spec"]["replicas"] if live_web and not has_second_pod(live_web) else 0  # a default gives way
+    return is_shared(values) or max(values.get("replicas", 1), running) <= 1
 
 
 def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -> None:

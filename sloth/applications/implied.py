@@ -21,6 +21,7 @@ from sloth.applications.domain import (
 )
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, addon_of, read_template
+from sloth.catalogue.site_address import count_lasting_nodes
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.bundled import INGRESS
 from sloth.model.cluster import Cluster
@@ -84,7 +85,15 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
     completed = [entries[entry.name] if entry.enabled and entries[entry.name].enabled else entry for entry in spec.addons]
     spec = replace(spec, addons=(*completed, *(entry for name, entry in entries.items() if name not in written)))
     known = _list_known_classes(spec)
-    return replace(spec, addons=tuple(_with_unknown_controller(entry, known) for entry in spec.addons))
+    return replace(
+        spec, addons=tuple(_with_default_replicas(_with_unknown_controller(entry, known), spec) for entry in spec.addons)
+    )
+
+
+def _with_default_replicas(entry: AddonSpec, spec: ClusterSpec) -> AddonSpec:
+    """Give a site two pods if two nodes can run them. A patch may mount a volume, and `ignore` may leave the number to others."""
+    is_plain = is_site(entry) and "replicas" not in entry.values and not (entry.patches or entry.ignore)
+    return replace(entry, default_replicas=2) if is_plain and count_lasting_nodes(spec) > 1 else entry
 
 
 def _list_known_classes(spec: ClusterSpec) -> set[str]:

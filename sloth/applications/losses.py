@@ -13,7 +13,16 @@ from sloth.applications.application import Application
 from sloth.applications.domain import list_addresses
 from sloth.applications.image_folders import discards_files, is_temporary, list_unkept
 from sloth.applications.marker import find_marker_data, name_marker, read_deployed
-from sloth.applications.pods import drops_raw, find_web, get_container, list_live_pods, list_own, list_running, replaces_pods
+from sloth.applications.pods import (
+    drops_raw,
+    find_web,
+    get_container,
+    has_second_pod,
+    list_live_pods,
+    list_own,
+    list_running,
+    replaces_pods,
+)
 from sloth.catalogue.guard import list_losses
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
@@ -51,6 +60,9 @@ def list_deploy_losses(
         text = "it is down during the deploy: its pods stop first, because `volume` is not `shared`"
         losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=app.name, text=text))
     for change in running:
+        if change.live and change.live["spec"]["replicas"] == 1 and has_second_pod(change.object):
+            text = "it gets a second pod; write `replicas: 1` if it keeps sessions in memory or runs its own scheduler"
+            losses.append(_describe(change, text))
         if change.live and change.object and drops_raw(change.live) != drops_raw(change.object):
             verb = "regain" if drops_raw(change.live) else "drop"
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"

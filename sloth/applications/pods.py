@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 CONTAINER = "app"
+SECOND_POD = "sloth.dev/second-pod"  # annotation of a site's Deployment that has two pods only by default
 
 
 def get_container(deployment: Object, name: str = CONTAINER) -> Object:
@@ -28,6 +29,11 @@ def get_container(deployment: Object, name: str = CONTAINER) -> Object:
 def find_web(name: str, objects: Sequence[Object]) -> Object | None:
     """Return the Deployment that serves; none for a database."""
     return next((item for item in objects if (item["kind"], name_of(item)) == ("Deployment", name)), None)
+
+
+def has_second_pod(deployment: Object | None) -> bool:
+    """Return whether the site has two pods although its entry has no `replicas`."""
+    return deployment is not None and SECOND_POD in (deployment["metadata"].get("annotations") or {})
 
 
 def is_exclusive(objects: Sequence[Object]) -> bool:

@@ -1,32 +1,94 @@
-"""The defaults that let a site without data survive the loss of a node."""
+"""The defaults with which an application depends on as few nodes as possible."""
 
 from __future__ import annotations
 
 import copy
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
+from sloth.applications.app import select_pods
 from sloth.applications.application import Application
-from sloth.applications.marker import Configuration
-from sloth.applications.pods import find_web
+from sloth.applications.folders import DISCARD
+from sloth.applications.image_folders import list_unkept
+from sloth.applications.losses import find_unkept_folders
+from sloth.applications.marker import Configuration, read_deployed
+from sloth.applications.pods import find_web, has_second_pod, list_live_pods
+from sloth.applications.postgres import DATABASE
 from sloth.catalogue.source import Object
+from sloth.model.spec import AddonSpec
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_TOLERATIONS = [  # Kubernetes would wait five minutes
+    {"key": f"node.kubernetes.io/{state}", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 10}
+    for state in ("not-ready", "unreachable")
+]
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+_TARGETS = "external-dns.kubernetes.io/target"
 
 
-def leaves_dead_node(deployment: Object) -> bool:
-    """Return whether the pods have their own tolerations, instead of the five minutes that Kubernetes gives them."""
-    return "tolerations" in deployment["spec"]["template"]["spec"]
-
-
-def without_tolerations(objects: Sequence[Object]) -> list[Object]:
-    stripped = copy.deepcopy(list(objects))
-    for item in stripped:
-        if item["kind"] == "Deployment":
-            item["spec"]["template"]["spec"].pop("tolerations", None)
-    return stripped
-
-
-def keeps_pods(written: Application, objects: Sequence[Object], before: Configuration | None) -> bool:
-    """Return whether the site has the image and the pod template of the stored configuration. True if none is stored."""
-    if before is None:
+def may_add_pod(entry: AddonSpec, live_web: Object | None, marker: Mapping[str, str], client: Client) -> bool:
+    """Return False if the site's only pod may keep data in a VOLUME of its image, which a second pod would not share."""
+    if live_web is None or has_second_pod(live_web) or live_web["spec"]["replicas"] > 1 or entry.values.get("volume") == DISCARD:
         return True
+    deployed = read_deployed(marker)
+    if deployed and deployed[1].folders is not None:
+        return not list_unkept(live_web, deployed[1].folders)
+    # A marker of 0.5.0 lacks the VOLUMEs, and only a shell in a running pod can list them.
+    can_look = deployed and deployed[1].has_shell and list_live_pods(live_web, client, phase="Running")
+    return bool(can_look) and not list_unkept(live_web, find_unkept_folders(live_web, client))
+
+
+def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:
+    """Let pods without a volume leave a dead node soon, and create the volume on the database's node. Patches take precedence.
+
+    The eviction of a pod with a volume gains nothing, and a job would lose its only attempt.
+    """
+    placed = copy.deepcopy(list(objects))
+    for item in placed:
+        pod = item["spec"]["template"]["spec"] if item["kind"] in ("Deployment", "Job") else {}
+        if any(volume.keys() & {"persistentVolumeClaim", "hostPath"} for volume in pod.get("volumes", ())):
+            if app.database:
+                _prefer_node_of(pod, {DATABASE: app.database})
+        elif item["kind"] == "Deployment":
+            pod.setdefault("tolerations", copy.deepcopy(_TOLERATIONS))
+    return placed
+
+
+def with_database_placement(app: Application, objects: Sequence[Object], live_server: Object | None) -> list[Object]:
+    """Create a new database on the node of the application's volume. A server that runs is not restarted for that."""
+    placed = copy.deepcopy(list(objects))
+    if app.image and (live_server is None or is_placed(live_server)):
+        for item in (item for item in placed if item["kind"] == "StatefulSet"):
+            _prefer_node_of(item["spec"]["template"]["spec"], select_pods(app.name))
+    return placed
+
+
+def _prefer_node_of(pod: Object, labels: Mapping[str, str]) -> None:
+    """Add a preference, because a requirement would keep the pod from starting when that node is full or gone."""
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": dict(labels)}}
+    affinity = pod.setdefault("affinity", {}).setdefault("podAffinity", {})
+    affinity.setdefault(_PREFERRED, [{"weight": 100, "podAffinityTerm": term}])
+
+
+def is_placed(workload: Object) -> bool:
+    """Return whether the workload has the tolerations or the preference that this module adds."""
+    pod = workload["spec"]["template"]["spec"]
+    return pod.get("tolerations") == _TOLERATIONS or _PREFERRED in pod.get("affinity", {}).get("podAffinity", {})
+
+
+def keeps_pods(written: Application, objects: Sequence[Object], before: Configuration | None, live_web: Object) -> bool:
+    """Return whether objects without `with_placement` leave the site's running pods as they are."""
+    if before is None:
+        return not is_placed(live_web)
     old, new = ((find_web(written.name, each) or {}).get("spec", {}) for each in (before.workloads, objects))
     return before.application.image == written.image and old.get("template") == new.get("template")
+
+
+def with_dns_targets(objects: Sequence[Object], addresses: Sequence[str]) -> list[Object]:
+    """Tell external-dns all addresses of the site. Traefik can write only one node's address into the status of an Ingress."""
+    found = copy.deepcopy(list(objects))
+    for item in (item for item in found if addresses and item["kind"] == "Ingress"):
+        item["metadata"].setdefault("annotations", {}).setdefault(_TARGETS, ",".join(addresses))
+    return found

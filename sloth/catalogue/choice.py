@@ -16,7 +16,7 @@ from sloth.catalogue.bundled import closed_facts, find_closed_namespaces
 from sloth.catalogue.clouds import cloud_facts, ingress_annotations, managed_region, with_one_default
 from sloth.catalogue.external_dns import dns_facts, with_dns
 from sloth.catalogue.folder import APP, CNI, STAGES, UNVERSIONED, Addon, Release, addon, addon_of, catalogue
-from sloth.catalogue.ingress import ingress_facts, needs_host_ports, tcp_facts, with_surge
+from sloth.catalogue.ingress import ingress_facts, list_dns_targets, needs_host_ports, tcp_facts, with_surge
 from sloth.catalogue.installation import ExternalInstallation, Installation, has_written_secrets
 from sloth.catalogue.networking import (
     cilium_values,
@@ -75,6 +75,7 @@ class Chosen:
     implied_if_new: Mapping[str, Any] = field(default_factory=dict)  # further ones, which an older Cilium does not get
     profile_policy: str = ""  # the NetworkPolicy with which the distribution may have closed namespaces
     service_wait: ServiceWait | None = None  # of an application
+    dns_targets: Sequence[str] = ()  # of a site, for external-dns
     entries: Sequence[AddonSpec] = ()  # all enabled entries of the spec, if this entry is isolated
 
     @property
@@ -114,7 +115,7 @@ class Chosen:
             return found
         from sloth.applications.implied import find_wait
 
-        return replace(found, service_wait=find_wait(spec, cluster))
+        return replace(found, service_wait=find_wait(spec, cluster), dns_targets=list_dns_targets(spec, cluster))
 
     def _with_closed_namespaces(self, client: Client) -> Chosen:
         if not self.profile_policy:
@@ -155,9 +156,8 @@ class Chosen:
         """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
         version = self.release.version
         if self.spec.external:
-            return ExternalInstallation(
-                spec=self.spec, version=version, fetcher=fetcher, key=key, service_wait=self.service_wait, entries=self.entries
-            )
+            wanted = ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key, entries=self.entries)
+            return replace(wanted, service_wait=self.service_wait, dns_targets=self.dns_targets)
         customized = bool(self.spec.values.get("chart"))
         notes: list[str] = []
         warnings: list[str] = []

@@ -7,7 +7,7 @@ from typing import Any
 
 from sloth import registry
 from sloth.catalogue.folder import addon_of
-from sloth.catalogue.site_address import choose_node, rank_lifetime
+from sloth.catalogue.site_address import choose_node, choose_nodes, rank_lifetime
 from sloth.clouds.node_identity import cloud_named
 from sloth.model.bundled import INGRESS, INGRESS_PORTS, has_bundled_ingress
 from sloth.model.cluster import Cluster
@@ -190,6 +190,26 @@ def find_address_node(cluster: Cluster) -> str:
         return next((node.name for node in cluster.nodes if node.machine.address == address), "")
     node = choose_node(cluster, values.get("nodes", {})) if _list_record_pools(cluster.spec) else None
     return node.name if node else ""
+
+
+def list_site_addresses(cluster: Cluster) -> list[str]:
+    """List the nodes' addresses for DNS records, beginning with the one that Ingresses show. Empty if sloth chooses no node."""
+    values = next((entry.values for entry in _list_unbalanced_addons(cluster.spec)), {})
+    nodes = choose_nodes(cluster, values.get("nodes", {})) if publishes_node(cluster.spec) else []
+    return [node.machine.address.lower() for node in nodes]
+
+
+def list_dns_targets(entry: AddonSpec, cluster: Cluster) -> list[str]:
+    """List the IP addresses that external-dns should publish for a site, or none if the status of its Ingress is enough."""
+    has_publisher = any(each.name == "external-dns" and each.enabled for each in cluster.spec.addons)
+    if not (has_publisher and entry.values.get("ingressClass", "traefik") == "traefik"):
+        return []
+    try:
+        found = [ip_address(address) for address in list_site_addresses(cluster)]
+    except ValueError:  # a name can have only one CNAME record
+        return []
+    alike = [str(address) for address in found if address.is_global == found[0].is_global]
+    return alike if len(alike) > 1 else []
 
 
 def list_transient_addresses(cluster: Cluster) -> dict[str, str]:

@@ -45,6 +45,7 @@ class ExternalInstallation:
     fetcher: Fetcher
     key: str
     service_wait: ServiceWait | None = None  # of an application
+    dns_targets: Sequence[str] = ()  # of a site, for external-dns
     entries: Sequence[AddonSpec] = ()  # all enabled entries of the spec, if this entry is isolated
 
     @property

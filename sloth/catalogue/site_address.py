@@ -1,4 +1,4 @@
-"""Chooses the node whose address a site's DNS record should name, if no load balancer is in front of the nodes."""
+"""Chooses the nodes whose addresses a site's DNS records should name, if no load balancer is in front of the nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from collections.abc import Mapping
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.spec import PoolSpec
+from sloth.model.spec import ClusterSpec, PoolSpec
+from sloth.node_setup.nodes import taints
+
+_MOST_RECORDS = 10  # more add no safety, and a DNS response should fit into one packet
 
 
 def rank_lifetime(pool: PoolSpec) -> tuple[bool, ...]:
@@ -19,9 +22,39 @@ def choose_node(cluster: Cluster, selector: Mapping[str, str]) -> Node | None:
     lifetimes = {pool.name: rank_lifetime(pool) for pool in cluster.spec.pools}
 
     def rank(node: Node) -> tuple[bool, ...]:
-        is_selected = selector.items() <= {**node.labels, "sloth.dev/pool": node.lease.pool}.items()
-        is_gone = not node.machine.address or cluster.record.node(node.name).leaving
-        reach = (not is_selected, node.is_control_plane, bool(node.taints), cluster.is_private(node))
-        return is_gone, *reach, *lifetimes.get(node.lease.pool, (True, True, True))
+        reach = (not _is_selected(node, selector), node.is_control_plane, bool(node.taints), cluster.is_private(node))
+        return _is_gone(node, cluster), *reach, *lifetimes.get(node.lease.pool, (True, True, True))
 
     return min(cluster.nodes, key=rank, default=None)
+
+
+def choose_nodes(cluster: Cluster, selector: Mapping[str, str]) -> list[Node]:
+    """Return the best node, and the other lasting nodes that run the ingress controller and are as easy to reach."""
+    best = choose_node(cluster, selector)
+    if best is None:
+        return []
+    lasting = {pool.name for pool in cluster.spec.pools if not any(rank_lifetime(pool))}
+    others = [node for node in cluster.nodes if node.name != best.name and node.lease.pool in lasting]
+    serving = [node for node in others if _is_selected(node, selector) and not taints(node, cluster)]
+    alike = [node for node in serving if not _is_gone(node, cluster) and cluster.is_private(node) == cluster.is_private(best)]
+    return [best, *alike][:_MOST_RECORDS]
+
+
+def _is_selected(node: Node, selector: Mapping[str, str]) -> bool:
+    return selector.items() <= {**node.labels, "sloth.dev/pool": node.lease.pool}.items()
+
+
+def _is_gone(node: Node, cluster: Cluster) -> bool:
+    return not node.machine.address or cluster.record.node(node.name).leaving
+
+
+def count_lasting_nodes(spec: ClusterSpec, *, with_tainted: bool = False) -> int:
+    """Count the nodes for ordinary pods, and an autoscaled pool at its minimum."""
+    has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
+    count = 0
+    for pool in spec.pools:
+        takes_pods = pool.role == "worker" or pool.schedulable or not has_workers
+        is_untainted = all(taint.endswith(":PreferNoSchedule") for taint in pool.taints)
+        if with_tainted or (takes_pods and is_untainted):
+            count += pool.autoscale.min if pool.autoscale else pool.count
+    return count

@@ -40,6 +40,7 @@ def find_background(found: Rehearsed) -> Background:
         edits=() if is_new else found.edits,
         restarts=_list_restarts(cluster, plan, {*new, *leaving}),
         autoscaling=() if plan.managed else _describe_autoscaling(cluster),
+        dependencies=found.dependencies,
     )
 
 

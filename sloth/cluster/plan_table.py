@@ -65,7 +65,7 @@ def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "
         _show_lines(lines, console)
     _show_sentence(plan_screen.describe_edited(data), console)
     _show_sentence(plan_screen.describe_hosts(data), console)
-    for sentence in (str(data.bill or ""), *data.background.autoscaling):
+    for sentence in (str(data.bill or ""), *data.background.autoscaling, *data.background.dependencies):
         _show_sentence(sentence, console)
     if full or data.machines or data.saved or data.background.is_new:
         _show_accounts(data, console)

@@ -76,6 +76,7 @@ class Rehearsed:
     cluster: Cluster  # as the run would leave it
     fetcher: ExternalAddons  # holds the addon sources that the dry run read
     saved: SavedPlan | None = None  # the saved plan that this dry run has confirmed
+    dependencies: Sequence[str] = ()  # one line for each application
     seal_renderings: Callable[[], str] = str  # returns the rendered Helm charts, encrypted for a plan file
 
     @property
@@ -124,6 +125,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
         if request.raises_schema and cluster.record.schema < SCHEMA:
             context.warn(describe_new_schema(cluster.record))
             plan = with_schema_step(plan)
+        dependencies = () if repeating or targets else _list_dependencies(context, after, plan)
     revision = cluster.record.revision
     return Rehearsed(
         loaded=loaded,
@@ -134,8 +136,20 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
         world=world,
         cluster=replace(after, record=cluster.record),
         fetcher=fetcher,
+        dependencies=dependencies,
         seal_renderings=partial(fetcher.seal_samples, seal),
     )
+
+
+def _list_dependencies(context: RunContext, cluster: Cluster, plan: UpPlan) -> list[str]:
+    """Say what each application will depend on. If nodes come or go, the present pods say nothing about that."""
+    names = {entry.name for entry in cluster.spec.addons if entry.use}
+    if not names:
+        return []
+    from sloth.runtime.dependencies import list_dependency_lines  # loads the Kubernetes client
+
+    changing = names if plan.add or plan.remove or plan.machines else {addon.name for addon in plan.addons}
+    return list(list_dependency_lines(context, cluster, changing=changing).values())
 
 
 def _warn_of_side_effects(context: RunContext, loaded: Loaded, cluster: Cluster, after: Record) -> None:

@@ -90,6 +90,7 @@ def _change(options: Options, loaded: Loaded, request: Request, consent: Consent
         else:
             context.fetcher.plan_secrets = PlanSecrets(is_replaced=partial(is_replaced_reference, context.record, context.loaded))
         result = check_sites(context, change_nodes(context, request, consent), waits=request.finishes_goal)
+        result = _with_dependencies(context, result)
     return replace(result, has_moved_state=has_moved_state)
 
 
@@ -102,6 +103,15 @@ def check_sites(context: RunContext, result: Result, *, waits: bool) -> Result:
     from sloth.cluster.change.sites import finish_up  # imported late because it loads the Kubernetes client
 
     return finish_up(context, result, waits=waits)
+
+
+def _with_dependencies(context: RunContext, result: Result) -> Result:
+    if context.options.dry_run is not None or not any(entry.use for entry in result.cluster.spec.addons):
+        return result
+    from sloth.runtime.dependencies import list_dependency_lines  # imported late because it loads the Kubernetes client
+
+    resolved = {site.name: site.resolved for site in result.sites}
+    return replace(result, dependencies=list_dependency_lines(context, result.cluster, resolved=resolved))
 
 
 def _rehearse_first(options: Options, loaded: Loaded, plan: Path | None, targets: Sequence[str]) -> Rehearsed | None:

@@ -274,6 +274,10 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
         namespace=namespace,
         name=name,
     )
+    if cluster.get("extensions") and server.startswith("https://"):
+        from sloth.kube.spare_servers import find_route
+
+        found = replace(found, route=find_route(server, cluster))
     if user.get("exec") or user.get("auth-provider") or user.get("as"):
         from sloth.kube.kubeconfig_users import with_more  # most users have only a certificate or a token
 

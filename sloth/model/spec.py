@@ -321,6 +321,7 @@ class AddonSpec:
     is_isolated: bool = False  # it uses a template, and the spec does not have `isolateApplications: false`
     is_isolated_by_default: bool = False  # the spec lacks that field, so the isolation must not interrupt the entry
     unknown_controller: str = ""  # the class of an ingress controller that the entry's policy would refuse
+    default_replicas: int = 1  # of a site whose entry has no `replicas`, unless the site has a volume
     is_selected: bool = field(default=False, compare=False)  # the command applies only some entries, including this one
     written_image: str = ""  # the file's, where `values` has another image from `sloth app`
     pulls_again: bool = False  # a deploy takes the new build of a tag that has moved

@@ -128,6 +128,7 @@ class Background:
     edits: Sequence[str] = ()  # paths in the spec
     restarts: Mapping[str, Sequence[str]] = field(default_factory=dict)  # services, by node
     autoscaling: Sequence[str] = ()  # sentences
+    dependencies: Sequence[str] = ()  # one line for each application
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -155,10 +155,12 @@ class Stage:
 
 
 def list_ingress_arguments():
-    """Return the addon's settings for the Ingress provider that do not depend on a cluster."""
+    """Return the addon's settings for Ingresses that do not depend on a cluster."""
     (proxy,) = yaml.safe_load_all((addon("traefik").folder / "manifests/proxy.yaml").read_text())
     words = [word for word in proxy["spec"]["template"]["spec"]["containers"][0]["args"] if isinstance(word, str)]
-    return [word for word in words if word.startswith("--providers.kubernetesIngress.") and "${" not in word]
+    return [
+        word for word in words if word.startswith(("--providers.kubernetesIngress.", "--serversTransport.")) and "${" not in word
+    ]
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """The rule for applications and the end of `up`, against the real Traefik."""
 
 import json
+import socket
 from dataclasses import replace
 from unittest.mock import Mock
 
@@ -61,6 +62,21 @@ def test_a_front_page_may_be_a_bad_request_if_another_is_served(stage, app):
     stage.publish("probed", app.server_port, health="/up")
     stage.request(app.name, "/up")
     assert list_codes(stage, app) == [each.code for each in stage.check("probed")] == ["ok"]
+
+
+def test_a_pod_that_accepts_no_connection_costs_no_request(stage, app):
+    # The kernel drops further connection attempts while the queue of a listening socket is full, as a dead node does.
+    with socket.create_server(("127.0.0.2", 0), backlog=0) as dead, socket.create_connection(dead.getsockname()):
+        port, meta = dead.getsockname()[1], {"labels": {"kubernetes.io/service-name": app.name}}
+        endpoints = [{"addresses": ["127.0.0.2"], "conditions": {"ready": True, "serving": True}}]
+        fields = {"addressType": "IPv4", "ports": [{"name": "http", "port": port}], "endpoints": endpoints}
+        stage.put("discovery.k8s.io/v1", "EndpointSlice", app.name, "dead", meta, **fields)
+
+        def check():
+            assert f":{port}" in stage._read_admin("/api/http/services?perPage=1000")
+
+        eventually(check, 60, every=0.1)
+        assert [stage.request(app.name, seconds=20) for _ in range(3)] == [200] * 3
 
 
 def test_a_page_that_hangs_times_out(stage, app, monkeypatch):

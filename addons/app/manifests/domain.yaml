@@ -31,6 +31,17 @@ spec:
     replacement: ${values.redirectTarget}
     permanent: true
 ---
+apiVersion: traefik.io/v1alpha1
+kind: Middleware
+metadata:
+  name: ${values.name}-retry
+  namespace: ${values.namespace}
+  labels: ${values.labels}
+  annotations:
+    sloth.dev/if: ${values.retries}
+spec:
+  retry: {attempts: 3}  # Traefik repeats only a request that it has not begun to send to a pod
+---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

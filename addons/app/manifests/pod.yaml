@@ -20,12 +20,6 @@ spec:
         - topologyKey: kubernetes.io/hostname
           labelSelector:
             matchLabels: ${values.allPods}
-  # Kubernetes would wait five minutes. A pod with a volume cannot start elsewhere, and a job would lose its only attempt.
-  tolerations:
-    sloth.dev/if: ${values.isMovable}
-    value:
-      - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 10}
-      - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 10}
   topologySpreadConstraints:
     - maxSkew: 1
       topologyKey: kubernetes.io/hostname

@@ -39,6 +39,8 @@ spec:
               value: --entryPoints.web.proxyProtocol.trustedIPs=${cluster.proxy.network}
             - sloth.dev/if: ${cluster.proxy.network}
               value: --entryPoints.websecure.proxyProtocol.trustedIPs=${cluster.proxy.network}
+            # A pod on a dead node counts as ready for 20 seconds. By default, a request to that pod would wait for 30.
+            - --serversTransport.forwardingTimeouts.dialTimeout=2s
             - --providers.kubernetesIngress=true
             - --providers.kubernetesIngressNGINX=${values.nginx}
             # `safeNaming` must stay off, although the log recommends it: it renames the Middlewares that applications refer to.

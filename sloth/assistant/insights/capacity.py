@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -22,6 +23,7 @@ from sloth.model.change import Mend, PatchObject
 from sloth.model.words import name_some, pluralize
 
 _MOST_NEW, _MOST_NAMED = 10, 8
+_QUICK_SECONDS = 30  # of a toleration
 _SPREAD_BY = ("kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
@@ -140,10 +142,18 @@ def _add_outage(report: Report, failure: Failure, outage: Outage, snapshot: Snap
     shares = not any("persistentVolumeClaim" in each for each in parts(pods[0].spec, "volumes"))
     if item and can_edit(key, item) and outage.returns and shares and part(item["spec"], "strategy").get("type") != "Recreate":
         mend = _spread(key, item, snapshot, failure.nodes)
-    until = "until its pods start elsewhere, after about five minutes" if outage.returns else "and stays down"
+    until = _describe_return(pods[0]) if outage.returns else "and stays down"
     summary = f"without {name_some(failure.nodes, 'nodes')}, {name_subject(key)} is down {until}"
     command = "" if mend else f"sloth kube describe {key.kind}/{key.name} -n {key.namespace}"
     report.add("failure-outage", f"{key.kind}/{name_subject(key)}", summary, mend, command=command)
+
+
+def _describe_return(pod: Pod) -> str:
+    if pod.owner == "StatefulSet":  # its controller waits until the old pod is known to have ended
+        return "until the node returns or is removed"
+    rules = [each for each in parts(pod.spec, "tolerations") if each.get("key") == "node.kubernetes.io/unreachable"]
+    is_quick = any(each.get("tolerationSeconds", math.inf) <= _QUICK_SECONDS for each in rules)
+    return f"until its pods start elsewhere, after {'about a minute or less' if is_quick else 'about five minutes'}"
 
 
 def _spread(key: Key, item: Object, snapshot: Snapshot, failed: Sequence[str]) -> Mend | None:

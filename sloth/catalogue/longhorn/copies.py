@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sloth.catalogue.folder import addon_of
 from sloth.catalogue.longhorn.state import ADDON
+from sloth.catalogue.site_address import count_lasting_nodes
 from sloth.model.spec import ClusterSpec
 from sloth.model.words import pluralize
 
@@ -17,7 +18,7 @@ def list_copy_warnings(spec: ClusterSpec) -> list[str]:
     wanted = entry.values.get("replicas", field.get("default"))
     if not isinstance(wanted, int):
         return []
-    nodes = _count_nodes(spec, with_tainted="toleration" in str(entry.patches))
+    nodes = count_lasting_nodes(spec, with_tainted="toleration" in str(entry.patches))
     warnings = []
     if nodes < wanted:
         advice = f"add workers, or set its value `replicas: {nodes}`" if nodes else "add workers"
@@ -31,15 +32,3 @@ def list_copy_warnings(spec: ClusterSpec) -> list[str]:
             "unless Longhorn's setting `node-drain-policy` is `allow-if-replica-is-stopped`"
         )
     return warnings
-
-
-def _count_nodes(spec: ClusterSpec, *, with_tainted: bool) -> int:
-    """Count an autoscaled pool at its minimum: a missing copy makes no pod pending, so it adds no node."""
-    has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
-    count = 0
-    for pool in spec.pools:
-        takes_pods = pool.role == "worker" or pool.schedulable or not has_workers
-        is_untainted = all(taint.endswith(":PreferNoSchedule") for taint in pool.taints)
-        if with_tainted or (takes_pods and is_untainted):
-            count += pool.autoscale.min if pool.autoscale else pool.count
-    return count

@@ -5,13 +5,16 @@ from __future__ import annotations
 import base64
 import re
 from dataclasses import replace
+from urllib.parse import urlsplit
 
 from sloth.applications.credentials import issue_token, revoke_tokens
 from sloth.cli.app.pods import find_app
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.files.yaml_text import yaml_text
+from sloth.kube.spare_servers import render_extension
 from sloth.model.options import Options, Outcome
+from sloth.model.record import Record
 from sloth.runtime.api_access import is_api_closed
 from sloth.runtime.spec import cluster_name, peek_record
 
@@ -29,8 +32,15 @@ def grant_access(options: Options, name: str, holder: str, seconds: float) -> Ou
     with target.client(warns=False) as client:
         token, expires = issue_token(app, holder, seconds, client)
         connection = client.connection
-    server = {"server": connection.server, "certificate-authority-data": base64.b64encode(connection.ca or b"").decode()}
+    server: dict[str, object] = {
+        "server": connection.server,
+        "certificate-authority-data": base64.b64encode(connection.ca or b"").decode(),
+    }
     server |= {"tls-server-name": connection.tls_server_name} if connection.tls_server_name else {}
+    record = peek_record(options, cluster)
+    hosts = _list_control_plane_hosts(record) if record else []
+    if len(hosts) > 1 and urlsplit(connection.server).hostname in hosts:  # else a load balancer or a virtual IP is in front
+        server |= render_extension(hosts)
     context = f"{user}@{cluster}"
     config = {
         "apiVersion": "v1",
@@ -41,10 +51,16 @@ def grant_access(options: Options, name: str, holder: str, seconds: float) -> Ou
         "contexts": [{"name": context, "context": {"cluster": cluster, "user": context, "namespace": app.namespace}}],
     }
     target.say(f"{holder} can now deploy to the namespace {app.namespace} and read its Secrets, until {expires}")
-    if (record := peek_record(options, cluster)) and is_api_closed(record):
+    if record and is_api_closed(record):
         options.user.warn(f"spec.access.api allows nobody, so this kubeconfig cannot reach {connection.server} from outside")
     data = {"app": app.name, "user": holder, "expires": expires, "kubeconfig": config}
     return Outcome("AppAccessGranted", data=data, show=lambda _: print(yaml_text(config), end=""))  # noqa: T201
+
+
+def _list_control_plane_hosts(record: Record) -> list[str]:
+    nodes = [record.node(lease.name) for lease in record.leases if lease.role == "control-plane"]
+    addresses = [(node.host or node.machine).get("address", "") for node in nodes if node.is_staying]
+    return [address.lower() for address in addresses if address]
 
 
 def revoke_access(options: Options, name: str, holder: str) -> Outcome:

@@ -25,6 +25,7 @@ class PublicRoute:
 
     url: str
     visit: Visit | None = None  # None unless a request for the URL reached the cluster
+    resolved: list[str] = field(default_factory=list)  # the addresses of the first domain
     records: list[str] = field(default_factory=list)  # the DNS records to create, in zone file format
     problems: list[str] = field(default_factory=list)
 
@@ -66,6 +67,8 @@ def fetch_certificate(address: str, domain: str) -> ServedCertificate | None:
 def _check_domain(route: PublicRoute, site: Site, domain: str, own: set[str]) -> Visit | None:
     """Request a domain, and return the visit if it reached the cluster. Any problems along the way are added to `route`."""
     found = sorted(resolve(choose_host(domain)), key=lambda address: address not in own)
+    if domain == site.domains[0]:
+        route.resolved = found
     tried = [address for address in found if address == found[0] or address not in own]
     visits = together(
         [partial(visit_site, partial(_connect, address, HTTPS_PORT), domain, site.domains, site.path) for address in tried]
@@ -84,7 +87,7 @@ def _check_domain(route: PublicRoute, site: Site, domain: str, own: set[str]) ->
     records = _list_records(domain, site.addresses)
     route.records += records
     state = f"points at {found[0]}; unless that forwards to the cluster, set" if found else "is not in DNS yet; create"
-    wanted = f"the record {' and '.join(records)}" if records else "a record with the address of a node"
+    wanted = f"the record{'s' * (len(records) > 1)} {' and '.join(records)}" if records else "a record with the address of a node"
     if " CNAME " in wanted:  # a name such as example.co.uk may be a zone apex without looking like one
         wanted += " (ALIAS at the apex of a zone)"
     is_behind_router = own and not any(ip_address(each).is_global for each in own) and not is_below(domain, PRIVATE_DOMAINS)
@@ -97,6 +100,9 @@ def _list_records(domain: str, addresses: Sequence[str]) -> list[str]:
     try:
         parsed = [ip_address(address) for address in addresses]
     except ValueError:
+        # A name can have only one CNAME record, so several hosts need their addresses.
+        if len(addresses) > 1 and (resolved := [each for name in addresses for each in resolve(name)]):
+            return _list_records(domain, list(dict.fromkeys(resolved)))
         kind = "ALIAS" if domain.count(".") == 1 else "CNAME"  # a zone apex cannot have a CNAME record
         return [f"{domain} {kind} {addresses[0]}"]
     public = [address for address in parsed if address.is_global]  # Hetzner also lists the load balancer's private address

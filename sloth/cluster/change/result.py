@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -26,6 +26,7 @@ class SiteAddress:
     summary: str
     records: Sequence[str]  # DNS records to create
     problems: Sequence[str]
+    resolved: Sequence[str] = ()  # the addresses of its first domain
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,6 +46,7 @@ class Result:
     kubeconfig: KubeconfigUpdate = field(default_factory=KubeconfigUpdate)
     sites: Sequence[SiteAddress] = ()
     balancer: Sequence[str] = ()  # addresses of the ingress controller's load balancer
+    dependencies: Mapping[str, str] = field(default_factory=dict)  # one line for each application
     site_errors: Sequence[SlothError] = ()  # of the load balancer and the sites
 
     @property

@@ -8,7 +8,13 @@ from functools import partial
 from time import sleep, time
 
 from sloth.applications.application import Application
-from sloth.catalogue.ingress import list_balanced_addons, list_ingress_addons, list_transient_addresses, publishes_balancer
+from sloth.catalogue.ingress import (
+    list_balanced_addons,
+    list_ingress_addons,
+    list_site_addresses,
+    list_transient_addresses,
+    publishes_balancer,
+)
 from sloth.cluster.change.certificates import retry_certificates
 from sloth.cluster.change.public_route import PublicRoute, check_public_route
 from sloth.cluster.change.result import Result, SiteAddress
@@ -60,11 +66,12 @@ def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Re
         observed = _observe_settled(context, cluster, {*judged, *retried}, rerouted)
     local = (find_local_ingress(context) or {}).get("https", "") if observed and not context.is_managed else ""
     stopped = _list_stopped(cluster)
-    transient = list_transient_addresses(cluster)
+    transient, lasting = list_transient_addresses(cluster), list_site_addresses(cluster)
     checks = []
     for name, seen in observed.items():
         if seen.site and name not in stopped:
             addresses = [nodes.get(address, address) for address in seen.site.addresses] or balancer
+            addresses = lasting if addresses == lasting[:1] else addresses  # Traefik shows only the first
             addresses = [address for address in addresses if address not in transient]
             checks.append(
                 partial(_describe_address, name, seen, replace(seen.site, addresses=addresses), local, is_public=is_public)
@@ -126,7 +133,15 @@ def _describe_address(
     else:
         summary = route.url if problems else describe_site(site)
     status = visit.status if visit and visit.status else None
-    address = SiteAddress(name=name, url=route.url, status=status, summary=summary, records=route.records, problems=problems)
+    address = SiteAddress(
+        name=name,
+        url=route.url,
+        status=status,
+        summary=summary,
+        records=route.records,
+        problems=problems,
+        resolved=route.resolved,
+    )
     if not (visit and visit.failure):
         return address, None
     return address, NotWorking("addons/not-ready", f"{name}: {route.url} {visit.failure}", hint=f"sloth app logs {name}")

@@ -23,6 +23,8 @@ _NAMED = 10  # how many changes the final line lists; the JSON output has all of
 def describe_result(options: Options, result: Result) -> Outcome:
     """Build the output of `up` and of the commands that change nodes."""
     outcome = _with_sites(_describe(options, result), result)
+    if lines := dict(result.dependencies):
+        outcome = replace(outcome, data={**outcome.data, "dependencies": lines}, text="\n".join([outcome.text, *lines.values()]))
     return name_silent(with_ending(outcome, result), result.cluster)
 
 

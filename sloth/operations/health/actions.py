@@ -51,7 +51,7 @@ class _Checked:
 
 def show_status(options: Options, *, quiet: bool = False) -> Outcome:
     """Check the cluster, for the table of its nodes. The exit code is that of the severity. Raises SlothError."""
-    checked = _probe(options, "status", quiet=quiet)
+    checked = _probe(options, "status", quiet=quiet, with_dependencies=True)
     return outcome_of("Status", checked.data, checked.report, lambda chosen: _show(checked, "status", chosen))
 
 
@@ -67,13 +67,13 @@ def check_cluster(options: Options, verb: str, *, quiet: bool = False) -> tuple[
     return checked.data, checked.report
 
 
-def _probe(options: Options, verb: str, *, quiet: bool) -> _Checked:
+def _probe(options: Options, verb: str, *, quiet: bool, with_dependencies: bool = False) -> _Checked:
     loaded = find_with_members(options)
     with run_context(options, loaded, Command(verb, READING), lock=False, quiet=quiet) as context:
-        return _check(context, with_updates=verb == "health")
+        return _check(context, with_updates=verb == "health", with_dependencies=with_dependencies)
 
 
-def _check(context: RunContext, *, with_updates: bool) -> _Checked:
+def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool = False) -> _Checked:
     """Probe the cluster and assess the answers."""
     lookups = None
     if list_applications(context.loaded.spec, context.record):
@@ -109,6 +109,8 @@ def _check(context: RunContext, *, with_updates: bool) -> _Checked:
         data["images"] = images
     if verdicts := judge_applications(view):
         data["applications"] = [_describe_verdict(verdict, context) for verdict in verdicts]
+    if with_dependencies and lookups and (lines := site_records.describe_dependencies(context, view, cluster, lookups)):
+        data["dependencies"] = lines
     if pools := describe_pools(view):
         data["autoscaling"] = pools
     if rounds := describe_rounds(view):

@@ -12,6 +12,7 @@ from sloth.applications.domain import PRIVATE_DOMAINS, choose_host, is_below, li
 from sloth.catalogue.ingress import list_transient_addresses, publishes_node
 from sloth.cluster.change import public_route
 from sloth.health.addons import list_applications
+from sloth.health.database_logs import describe_databases
 from sloth.health.finding import warning
 from sloth.health.observation import Site
 from sloth.health.view import View
@@ -20,6 +21,8 @@ from sloth.model.cluster import Cluster
 from sloth.model.finding import Finding
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
+from sloth.runtime.context import RunContext
+from sloth.runtime.dependencies import list_dependency_lines
 
 _LOOKUP_SECONDS = 0.5  # from the start of a lookup, which usually ends while the nodes are being probed
 
@@ -72,6 +75,16 @@ def check_records(view: View, cluster: Cluster, lookups: Lookups) -> Iterator[Fi
         if problems:
             summary = f"{domain} points at {', and at '.join(sorted(problems))}"
             yield warning("dns", name, summary, "sloth explain site-dns-elsewhere", code="site-dns-elsewhere")
+
+
+def describe_dependencies(context: RunContext, view: View, cluster: Cluster, lookups: Lookups) -> dict[str, str]:
+    """Return the line about each application's nodes, with what is known of its DNS records and its database's backup."""
+    if all(seen.error for seen in view.applications.values()):  # the API has not responded
+        return {}
+    domains = {name: seen.site.domains[0] for name, seen in view.applications.items() if seen.site and not view.runs_here}
+    resolved = {name: lookups.get(domain) for name, domain in domains.items() if _is_public(domain)}
+    losses = {each["claim"]: each["loss"] for each in describe_databases(view)}
+    return list_dependency_lines(context, cluster, resolved=resolved, losses=losses)
 
 
 def _find_strays(site: Site, domain: str, cluster: Cluster, lookups: Lookups) -> list[str]:

@@ -67,6 +67,8 @@ def print_status(data: dict[str, Any], options: Options) -> None:
         print_sentences(stdout(options), _summarize_backups(data))
     for database in data.get("databases", ()):
         print_sentences(stdout(options), f"database {database['claim']}: {database['summary']}")
+    for line in data.get("dependencies", {}).values():
+        print_sentences(stdout(options), line)
     ingress(data, options)
     show_problems(data, stdout(options), full=options.verbose)
 

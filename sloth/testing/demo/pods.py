@@ -78,6 +78,18 @@ def _find_obstacle(spec: Object, node: Object, neighbours: list[Object]) -> str:
     return ""
 
 
+def _list_volumes(cluster: Cluster, pod: Object) -> list[Object]:
+    names = {each.get("persistentVolumeClaim", {}).get("claimName") for each in pod["spec"].get("volumes", ())} - {None}
+    claims = [cluster.find_one("PersistentVolumeClaim", pod["metadata"]["namespace"], name) for name in names]
+    volumes = [cluster.find_one("PersistentVolume", "", claim["spec"].get("volumeName", "")) for claim in claims if claim]
+    return [volume for volume in volumes if volume]
+
+
+def _tie_to(node: str) -> Object:
+    hostname = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
+    return {"required": {"nodeSelectorTerms": [{"matchExpressions": [hostname]}]}}
+
+
 def schedule_pod(cluster: Cluster, pod: Object) -> None:
     """Bind it to the node that has the fewest of its siblings, then the fewest pods."""
     if pod["spec"].get("nodeName"):
@@ -86,6 +98,10 @@ def schedule_pod(cluster: Cluster, pod: Object) -> None:
     nodes = {node["metadata"]["name"]: node for node in cluster.find("Node") if is_ready(node)}
     placed = {name: [each for each in active if each["spec"].get("nodeName") == name] for name in nodes}
     obstacles = {name: _find_obstacle(pod["spec"], node, placed[name]) for name, node in nodes.items()}
+    volumes = _list_volumes(cluster, pod)
+    for name in nodes:
+        if any(each["spec"].get("nodeAffinity", _tie_to(name)) != _tie_to(name) for each in volumes):
+            obstacles[name] = obstacles[name] or "node(s) didn't match PersistentVolume's node affinity"
 
     def rank(name: str) -> tuple[int, int]:
         return sum(each["metadata"].get("ownerReferences") == meta.get("ownerReferences") for each in placed[name]), len(
@@ -95,6 +111,8 @@ def schedule_pod(cluster: Cluster, pod: Object) -> None:
     if free := [name for name in nodes if not obstacles[name]]:
         best = min(free, key=rank)
         cluster.change(pod, spec={"nodeName": best})
+        for volume in volumes:  # as with local-path, the first pod decides where the data is
+            cluster.change(volume, spec={"nodeAffinity": _tie_to(best)})
         cluster.report(
             pod, "default-scheduler", "Scheduled", f"Successfully assigned {meta['namespace']}/{meta['name']} to {best}"
         )

@@ -209,3 +209,10 @@ def test_node_with_data_in_a_host_folder_is_not_spare(kind, may_go):
     volumes = [{"name": "data", "hostPath": {"path": "/srv/db", "type": kind}}]
     cluster = snapshot(node("a"), node("b"), pod("shop/db-1", "a", volumes=volumes))
     assert bool(remove_node(cluster, "a")) == may_go
+
+
+def test_pod_with_a_host_path_volume_does_not_start_elsewhere():
+    volume = {"kind": "PersistentVolume", "spec": {"claimRef": {"namespace": "shop", "name": "data"}, "hostPath": {"path": "/d"}}}
+    server = pod("shop/db-0", "work-1", volumes=[{"persistentVolumeClaim": {"claimName": "data"}}])
+    failure = fail_nodes(snapshot(node("work-1"), node("work-2"), server, volume), ["work-1"])
+    assert (failure.moved, failure.volumes, failure.outages[0].returns) == (0, ["shop/data"], False)

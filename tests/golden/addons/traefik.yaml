@@ -150,6 +150,7 @@ spec:
         - --entryPoints.websecure.http.tls=true
         - --entryPoints.web.transport.respondingTimeouts.readTimeout=1h
         - --entryPoints.websecure.transport.respondingTimeouts.readTimeout=1h
+        - --serversTransport.forwardingTimeouts.dialTimeout=2s
         - --providers.kubernetesIngress=true
         - --providers.kubernetesIngressNGINX=false
         - --providers.kubernetesCRD=true

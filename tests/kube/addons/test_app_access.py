@@ -10,13 +10,14 @@ from typer.testing import CliRunner
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
 from sloth.applications.journal import read_journal
+from sloth.cli.app.credentials import _list_control_plane_hosts
 from sloth.cli.main import app as command
 from sloth.cluster.plan_action import show_plan
 from sloth.contracts.state import hold_lock
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.audit.reading import entries
-from sloth.kube.kubeconfig import load
+from sloth.kube.kubeconfig import Overrides, load
 from sloth.operations.addons.action_upgrade import show_history
 from sloth.operations.addons.app_actions import roll_back_app
 from tests.kube.addons.test_app_deploys import deploy, read_images
@@ -183,3 +184,21 @@ def test_pipeline_deploys_although_its_audit_log_cannot_be_written(app, kubeconf
     (tmp_path / "runner" / "audit").touch()
     sloth("deploy", "shop:2", "--kubeconfig", kubeconfig, "--state-dir", tmp_path / "runner")
     assert read_images(app) == {"shop:2"}
+
+
+def test_credential_uses_another_control_plane_node_while_the_first_is_off(app, monkeypatch, tmp_path):
+    connection, off = app.client.connection, "127.0.0.2"  # the server listens only on 127.0.0.1
+    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda *_, **__: connection)
+    monkeypatch.setattr("sloth.cli.app.credentials._list_control_plane_hosts", lambda _: [off, "127.0.0.1"])
+    monkeypatch.chdir(app.world.directory)
+    text = sloth("grant", "--user", "ci", "--state-dir", app.world.options.state_dir).stdout
+    path = tmp_path / "ci.kubeconfig"
+    path.write_text(text.replace("https://127.0.0.1", f"https://{off}"))
+    sloth("deploy", "shop:2", "--kubeconfig", path)
+    assert read_images(app) == {"shop:2"}
+    assert load(path).connection(overrides=Overrides({"server": "https://127.0.0.3"})).route is None
+
+
+def test_control_plane_hosts_come_from_the_state(app):
+    machines = {each.name: each.address for each in app.world.machines.survey()}
+    assert _list_control_plane_hosts(app.world.state.load()) == [machines["cp-1"]]

@@ -8,6 +8,8 @@ import urllib.request
 
 import pytest
 
+from sloth.analytics.capacity import fail_nodes
+from sloth.analytics.snapshot import build_snapshot
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.request import Request
@@ -168,3 +170,11 @@ def test_failed_start_is_an_error(monkeypatch):
     with pytest.raises(SlothError) as failure, start_demo():
         pass
     assert failure.value.code == "web/demo-failed"
+
+
+def test_database_cannot_leave_the_node_of_its_volume(demo):
+    snapshot = build_snapshot({kind: demo.client.list(kind, "*") for kind in ("nodes", "pods", "persistentvolumes")}, {})
+    server = next(pod for pod in snapshot.pods if "sloth.dev/postgres" in pod.labels)
+    failure = fail_nodes(snapshot, [server.node])
+    assert f"{server.namespace}/{server.name}" in [each.pod for each in failure.stranded]
+    assert [each.returns for each in failure.outages if each.name == server.workload.name] == [False]
