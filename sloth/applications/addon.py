@@ -24,11 +24,19 @@ from sloth.applications.image_folders import (
     parse_folders,
     read_kept,
     refuse_replicas,
+    refuse_unkept,
+    suggest_volume,
 )
 from sloth.applications.isolation import Isolation
 from sloth.applications.journal import lock_application, name_journal, parse_journal
 from sloth.applications.kept_secrets import complete_secrets, keep_newer_secrets, list_outdated
-from sloth.applications.losses import find_unkept_folders, list_deploy_losses, list_object_losses
+from sloth.applications.losses import (
+    find_unkept_folders,
+    inspect_running,
+    list_deploy_losses,
+    list_newly_unkept,
+    list_object_losses,
+)
 from sloth.applications.marker import (
     CONFIGURATION,
     DIGEST,
@@ -162,7 +170,10 @@ class TemplateAddon(ExternalAddon):
 
     def _keep_image_folders(self, build: Build, say: Say) -> None:
         """Add the VOLUMEs of this build to the PVC, if the application can have one."""
-        if not (self._web and (build.has_shell or build.folders) and may_share_volume(self._spec.values, self._live_web)):
+        if not (self._web and (build.has_shell or build.folders)):
+            return
+        if not may_share_volume(self._spec.values, self._live_web):
+            self._refuse_unkept(build, "The site has several replicas.", "If the replicas can share the files", "shared: true")
             return
         declared = build.folders
         if declared is None and self._live_web:  # a marker of 0.5.0 lacks them
@@ -182,6 +193,14 @@ class TemplateAddon(ExternalAddon):
             self._configuration = self._build_configuration(self._configuration.application)
             self._unpinned = with_image(self._templates, self._app.image)
             self._web = find_web(self._name, self._unpinned)
+        else:
+            reason = "The cluster has no default StorageClass, or refuses the PVC."
+            self._refuse_unkept(build, reason, "To keep the files", "class: STORAGECLASS")
+
+    def _refuse_unkept(self, build: Build, reason: str, condition: str, setting: str) -> None:
+        """Refuse to begin discarding a VOLUME. If the site discards it already, only its written files stop a deploy."""
+        folders = list_newly_unkept(self._web, build.folders or (), self._client) if self._web else []
+        refuse_unkept(self._name, folders, reason, f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}.")
 
     def _must_inspect(self, build: Build) -> bool:
         """Tell whether an edit replaces pods whose VOLUMEs no shell has listed yet."""
@@ -249,6 +268,8 @@ class TemplateAddon(ExternalAddon):
 
     def _pull(self, switch: Switch, say: Say) -> None:
         """Pull the new images, and render the objects with the builds that have arrived."""
+        if self._must_pull:
+            inspect_running(self._name, self._namespace, self._client, self._wait)
         build = switch.pull(self._unpinned, again=self._spec.pulls_again, wait=self._wait) if self._must_pull else self._build
         if self._server and self._server_digest is None:
             self._server_digest = switch.pull_database(self._server)

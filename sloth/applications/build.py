@@ -126,12 +126,19 @@ def complete_folders(build: Build, web: Object, busybox: str, failures: Failures
     """Return the build with the VOLUMEs of an image that has no shell of its own. Raises SlothError."""
     if build.has_shell or not build.image_id or discards_files(web):
         return build
+    return replace(build, folders=inspect_image(web, busybox, failures, say))
+
+
+def inspect_image(web: Object, busybox: str, failures: Failures, say: Say, *, node: str = "") -> tuple[str, ...] | None:
+    """List the VOLUMEs of the site's image with a lent shell. `node` runs that image, and may be cordoned. Raises SlothError."""
     main = get_container(web)
     job = _render_pull(failures.app.name, web, main, failures.client, "IfNotPresent")
     pod = job["spec"]["template"]["spec"]
+    if node:  # a drain lacks the application's lock, so it must not replace the Job of a deploy
+        pod["nodeName"], job["metadata"]["name"] = node, name_pull(f"{name_of(web)}-live")
     lend_shell(pod, pod["containers"][0], busybox)
     _, states = _run_job(job, _make_runner(job, f"the inspection of {main['image']}", failures, say))
-    return replace(build, folders=_read_folders(states))
+    return _read_folders(states)
 
 
 def _make_runner(job: Object, title: str, failures: Failures, say: Say) -> Migrator:

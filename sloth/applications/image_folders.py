@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared, normalize
+from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared, list_folders, normalize
 from sloth.applications.pods import get_container, has_second_pod
 from sloth.catalogue.source import Object
 from sloth.errors import UsageError
@@ -77,6 +77,22 @@ def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -
             "If the files are not needed, write `volume: none`.",
             hint="sloth explain addons/unshared-volume",
         )
+
+
+def refuse_unkept(name: str, folders: Sequence[str], reason: str, remedy: str) -> None:
+    """Refuse a version that would begin to discard these directories. Raises UsageError."""
+    if folders:
+        raise UsageError(
+            "addons/unkept-volume",
+            f"{name}: its image keeps data in {', '.join(folders)}, which every restart would discard",
+            detail=f"{reason}\n{remedy}\nIf the files are not needed, write `volume: none`.",
+            hint="sloth explain addons/unkept-volume",
+        )
+
+
+def suggest_volume(values: Mapping[str, Any], folders: Sequence[str], setting: str) -> str:
+    """Return the line of the entry that keeps these directories, in addition to those that it lists already."""
+    return f"`volume: {{path: [{', '.join([*list_folders(values), *folders])}], {setting}}}`"
 
 
 def can_provision(claim: Object, client: Client) -> bool:

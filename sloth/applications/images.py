@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.applications.application import Application
 from sloth.applications.build import Build
+from sloth.applications.image_folders import list_unkept, refuse_unkept
 from sloth.applications.journal import lock_application, read_journal, update_journal
+from sloth.applications.losses import list_newly_unkept
 from sloth.applications.marker import (
     WORKLOADS,
     Configuration,
@@ -20,7 +22,7 @@ from sloth.applications.marker import (
     read_deployed,
     read_marker,
 )
-from sloth.applications.pods import list_own
+from sloth.applications.pods import find_web, list_own
 from sloth.applications.stages import apply_members
 from sloth.applications.switch import Switch, Version, name_version, runs_other_version
 from sloth.catalogue.apply_set import SPACE, set_name
@@ -122,12 +124,29 @@ class ImageChange:
         self.configuration = load_configuration(app, client, read_marker(app, client))
         self.app = self.configuration.application
         self.switch = Switch(self.app, client, say)
+        self.needs_entry = False
         self._running = read_deployed(self.switch.deployed) or (self.app.image, Build())
 
-    def deploy(self, image: str, make_version: MakeVersion | None = None) -> Switched:
-        """Pull the newest build of the image, or of the present tag, and switch to that build after its migration."""
+    def deploy(self, image: str, make_version: MakeVersion | None = None, *, can_apply: bool = False) -> Switched:
+        """Pull the newest build of the image, or of the present tag, and switch to that build after its migration.
+
+        Only the whole entry can keep a further VOLUME. If the caller `can_apply` the entry, this sets `needs_entry` instead.
+        """
         image = image or self._running[0]
-        pull = partial(self.switch.pull, self.configuration.render(image, Build()), again=True, wait=self.configuration.wait)
+        objects = self.configuration.render(image, Build())
+        web = find_web(self.app.name, objects)
+
+        def pull() -> Build | None:
+            build = self.switch.pull(objects, again=True, wait=self.configuration.wait)
+            if web and list_unkept(web, build.folders or ()):
+                if can_apply:
+                    self.needs_entry = True
+                    return None
+                reason = "Only a command with the current spec and the cluster's state can add a directory to the PVC."
+                remedy = f"To keep the files, an administrator runs `sloth app deploy {self.app.name} {image}` once."
+                refuse_unkept(self.app.name, list_newly_unkept(web, build.folders or (), self._client), reason, remedy)
+            return build
+
         return self._run(image, pull, make_version or self._apply_directly, migrates=True)
 
     def find_previous(self) -> tuple[str, Build]:
@@ -158,13 +177,13 @@ class ImageChange:
         migration = next((item for item in objects if item["kind"] == "Job"), None)
         return [item for item in objects if item is not migration], migration
 
-    def _run(self, image: str, pull: Callable[[], Build], make_version: MakeVersion, *, migrates: bool) -> Switched:
+    def _run(self, image: str, pull: Callable[[], Build | None], make_version: MakeVersion, *, migrates: bool) -> Switched:
         result = Switched(image, self.app.image)
 
         def prepare() -> Version | None:
             nonlocal result
             build = pull()
-            if (image, build) == self._running and not self._is_unfinished():
+            if build is None or ((image, build) == self._running and not self._is_unfinished()):
                 return None
             objects, migration = self._render(image, build)
             migration = migration if migrates else None

@@ -134,20 +134,19 @@ def find_wait(entry: AddonSpec, cluster: Cluster) -> ServiceWait | None:
         ports = list_ports(each.values)
         if ports and each.values.get("replicas", 1):  # a policy allows all ports at once, so one port is enough
             services.append(f"{each.name}:{ports.get('http', next(iter(ports.values())))['port']}")
-    image = _find_wait_image(entry, cluster)
+    image = _find_wait_image(cluster)
     return ServiceWait(image, tuple(sorted(services))) if image else None
 
 
-def _find_wait_image(entry: AddonSpec, cluster: Cluster) -> str:
-    """Return the nodes' BusyBox. An isolated application brings that image, and others use it only if an addon has brought it."""
+def _find_wait_image(cluster: Cluster) -> str:
+    """Return the nodes' BusyBox, which every application brings."""
     (image,) = read_template(APP).images
     artifacts, pinned = cluster.delivery.artifacts, cluster.record.find_pinned_version(image["name"])
     delivered = next((each for each in artifacts if each.name == image["name"]), None)
     if delivered and not (delivered.is_placeholder and pinned):
         return delivered.ref
     # `sloth app deploy` loads no artifacts, and a plan may have only placeholders.
-    is_expected = entry.is_isolated or bool(pinned and (delivered or not artifacts))
-    return str(image["ref"]).format(version=pinned or image["version"]) if is_expected else ""
+    return str(image["ref"]).format(version=pinned or image["version"])
 
 
 def _with_values(entry: AddonSpec, **defaults: Any) -> AddonSpec:

@@ -6,13 +6,17 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
+from sloth.applications.app import COMPONENT, PART_OF, select_pods
 from sloth.applications.application import Application
+from sloth.applications.build import inspect_image
 from sloth.applications.domain import list_addresses
-from sloth.applications.image_folders import discards_files, is_temporary, list_unkept
-from sloth.applications.marker import find_marker_data, name_marker, read_deployed
+from sloth.applications.failure import Failures
+from sloth.applications.image_folders import discards_files, is_temporary, list_unkept, parse_folders
+from sloth.applications.marker import find_marker_data, name_marker, read_configuration, read_deployed
 from sloth.applications.pods import (
     drops_raw,
     find_web,
@@ -24,7 +28,7 @@ from sloth.applications.pods import (
     replaces_pods,
 )
 from sloth.catalogue.guard import list_losses
-from sloth.catalogue.placement import name_of
+from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
@@ -32,6 +36,7 @@ from sloth.kube.applying.proposal import Proposal
 from sloth.kube.audit.auditor import marking_probes
 from sloth.kube.threads import together
 from sloth.model.addon_plan import AddonLoss, Needs
+from sloth.model.addon_settings import ServiceWait
 from sloth.model.limits import stretched
 from sloth.model.words import printable
 
@@ -43,11 +48,17 @@ _LIST_UNKEPT = r"""
 while read -r _ _ _ source target _; do
   case $source in */containers/*/volumes/*)
     new=$(find "$(printf %b "$target")/." ! -type d -newer /etc/hostname 2>/dev/null | head -n 1)
-    printf '%s %s\n' "${new:+written}" "$target"
+    state=${new:+written}
+    { command -v find && command -v head; } >/dev/null || state=unknown
+    printf '%s %s\n' "$state" "$target"
   esac
 done </proc/self/mountinfo
 """
+_STATES = {"written": True, "unknown": None, "": False}
+_INSPECTED = "sloth.dev/inspected"  # annotation of a marker of 0.5.0: the ID of the image, and then its VOLUMEs
 _SECONDS = 20.0
+
+Written: TypeAlias = dict[str, bool | None]  # directory -> whether a pod has written there, or None if that is unknown
 
 
 def list_deploy_losses(
@@ -115,6 +126,7 @@ def list_live_losses(app: Application, client: Client) -> list[AddonLoss]:
 
 def refuse_lossy_restart(app: Application, client: Client) -> None:
     """Refuse a restart that would delete files which no volume keeps. Raises KubernetesError."""
+    inspect_running(app.name, app.namespace, client)
     if losses := [loss for loss in list_live_losses(app, client) if loss.needs]:
         discard = f"sloth kube rollout restart deployment/{losses[0].name} -n {app.namespace}"
         raise KubernetesError(
@@ -134,29 +146,131 @@ def _list_unkept(deployment: Object, client: Client) -> list[AddonLoss]:
     name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
     losses = []
     for folder, is_written in find_unkept_folders(deployment, client).items():
+        needs: Needs = "" if is_temporary(folder) else "lose-volumes"
         if is_written:
             text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
-            needs: Needs = "" if is_temporary(folder) else "lose-volumes"
             save = f"sloth kube exec -n {namespace} deployment/{name} -- tar -cC {shlex.quote(folder)} . >{name}.tar"
             text += f". To save the files, first run `{save}`" if needs else ""
-            losses.append(AddonLoss(kind="Deployment", namespace=namespace, name=name, text=text, needs=needs))
+        elif is_written is None and needs:
+            text = f"any files that {name} has written to {folder} are lost: no volume has kept that folder"
+            text += ", and sloth cannot look into the pod. If the files are not needed, write `volume: none`"
+        else:
+            continue
+        losses.append(AddonLoss(kind="Deployment", namespace=namespace, name=name, text=text, needs=needs))
     return losses
 
 
-def find_unkept_folders(deployment: Object, client: Client) -> dict[str, bool]:
-    """Return the folders that the image declares and no volume keeps, each with whether a running pod has written there.
-
-    Only a shell in the container can tell: Kubernetes does not report an image's volumes.
-    """
-    namespace, container = deployment["metadata"]["namespace"], get_container(deployment)["name"]
-    found: dict[str, bool] = {}
-    timed = client.with_timeout(stretched(_SECONDS))
+def find_unkept_folders(deployment: Object, client: Client) -> Written:
+    """Return the folders that the image declares and no volume keeps, each with whether a running pod has written there."""
+    found: Written = {}
     for pod in list_live_pods(deployment, client, phase="Running"):
-        with suppress(KubernetesError, ConnectError), marking_probes():
-            listed = timed.exec(name_of(pod), ["sh", "-c", _LIST_UNKEPT], namespace, container=container).stdout
-            for state, target in re.findall(r"^(written|) (/.*)$", listed.decode(errors="replace"), re.MULTILINE):
-                folder = printable(target.replace("\\040", " "))
-                found[folder] = found.get(folder, False) or bool(state)
-            if not found:  # its other pods have the same image
-                break
+        listed = _search_pod(pod, client)
+        for folder, is_written in (_assume_written(pod, client) if listed is None else listed).items():
+            if is_written or found.get(folder, False) is False:
+                found[folder] = is_written
+        if listed == {}:  # its other pods have the same image
+            break
     return dict(sorted(found.items()))
+
+
+def _search_pod(pod: Object, client: Client) -> Written | None:
+    """Return None if no shell runs in the pod. Only a shell can tell, because Kubernetes does not report an image's volumes."""
+    namespace, container = pod["metadata"]["namespace"], get_container(_as_workload(pod))["name"]
+    timed = client.with_timeout(stretched(_SECONDS))
+    with suppress(KubernetesError, ConnectError), marking_probes():
+        done = timed.exec(name_of(pod), ["sh", "-c", _LIST_UNKEPT], namespace, container=container)
+        lines = re.findall(r"^(written|unknown|) (/.*)$", done.stdout.decode(errors="replace"), re.MULTILINE)
+        if not done.code:
+            return {printable(target.replace("\\040", " ")): _STATES[state] for state, target in lines}
+    return None
+
+
+def _as_workload(pod: Object) -> Object:
+    return {"metadata": pod["metadata"], "spec": {"template": pod}}
+
+
+def _assume_written(pod: Object, client: Client) -> Written:
+    """Return the unkept directories of a pod that cannot be searched. A container that has ended has lost its files already."""
+    meta, workload = pod["metadata"], _as_workload(pod)
+    states = {each["name"]: each.get("state", {}) for each in pod["status"].get("containerStatuses", ())}
+    if "running" not in states.get(get_container(workload)["name"], {}):
+        return {}
+    marker = _find_marker(meta["labels"].get(PART_OF, ""), meta["namespace"], client)
+    return dict.fromkeys(list_unkept(workload, _read_declared(marker) or ()))
+
+
+def _find_marker(name: str, namespace: str, client: Client) -> Object:
+    (marker,) = client.look_up([(client.resource("configmaps"), namespace, name_marker(name))])
+    return {"metadata": {}, "data": {}, **(marker or {})}
+
+
+def _read_declared(marker: Object) -> tuple[str, ...] | None:
+    """Return the VOLUMEs of the image that runs, or None if they are unknown."""
+    deployed = read_deployed(marker["data"])
+    if deployed is None or deployed[1].folders is not None:
+        return deployed[1].folders if deployed else None
+    image_id, *folders = (marker["metadata"].get("annotations") or {}).get(_INSPECTED, "-").split(" ")
+    return parse_folders(folders) if image_id == deployed[1].image_id else None
+
+
+def inspect_running(
+    name: str, namespace: str, client: Client, wait: ServiceWait | None = None, *, any_image: bool = False
+) -> None:
+    """Find and store the VOLUMEs of a running image without a shell, or of `any_image`, if the marker lacks them.
+
+    The result is an annotation, because a change of the marker's data would be a new version. `wait` names the nodes' BusyBox.
+    Raises SlothError.
+    """
+    marker = _find_marker(name, namespace, client)
+    deployed, configuration = read_deployed(marker["data"]), read_configuration(marker["data"])
+    if not (deployed and configuration) or (deployed[1].has_shell and not any_image) or _read_declared(marker) is not None:
+        return
+    app, wait = replace(configuration.application, name=name, namespace=namespace), wait or configuration.wait
+    web = find_web(name, list_own(app, client, "deployments"))
+    pods = list_live_pods(web, client, phase="Running") if web and not discards_files(web) else []
+    if not (web and pods and wait):
+        return
+    folders = inspect_image(web, wait.image, Failures(app, client, False), lambda _: None, node=pods[0]["spec"]["nodeName"])
+    if folders is not None:
+        note = {_INSPECTED: " ".join([deployed[1].image_id, *folders])}
+        client.patch("configmaps", name_marker(name), {"metadata": {"annotations": note}}, namespace)
+
+
+def list_newly_unkept(web: Object, declared: Sequence[str], client: Client) -> list[str]:
+    """Return the unkept VOLUMEs of a new version, apart from those that the running version does not keep either."""
+    unkept = list_unkept(web, declared)
+    (live,) = look_up([web], client) if unkept else (None,)
+    if live is None:
+        return unkept
+    marker = _find_marker(name_of(web), web["metadata"]["namespace"], client)
+    before = _read_declared(marker) if marker["data"] else ()
+    if before is None:  # sloth 0.5.0 has deployed it, and a pipeline must not stop on a guess
+        searches = (_search_pod(pod, client) for pod in list_live_pods(live, client, phase="Running"))
+        before = next((tuple(found) for found in searches if found is not None), tuple(declared))
+    return sorted(set(unkept) - set(list_unkept(live, before)))
+
+
+def list_endangered_pods(pods: Sequence[Object], client: Client, *, inspects: bool = True) -> list[tuple[Object, str]]:
+    """Return the applications' pods whose eviction would delete files, each with the reason. Raises SlothError.
+
+    `inspects` allows a Job, which a dry run must not start.
+    """
+    found = []
+    for pod in pods:
+        labels, namespace = pod["metadata"].get("labels") or {}, pod["metadata"]["namespace"]
+        name, is_running = labels.get(PART_OF, ""), (pod.get("status") or {}).get("phase") == "Running"
+        is_process = labels.get(COMPONENT, "").partition("-")[0] in ("web", "worker")
+        if not (is_running and is_process and select_pods(name).items() <= labels.items()):
+            continue
+        (web,) = client.look_up([(client.resource("deployments"), namespace, name)])
+        if web is None or discards_files(web) or "deletionTimestamp" in pod["metadata"]:
+            continue
+        listed = _search_pod(pod, client)
+        if listed is None and inspects:
+            inspect_running(name, namespace, client, any_image=True)
+        written = _assume_written(pod, client) if listed is None else listed
+        if folders := [folder for folder, state in written.items() if state is not False and not is_temporary(folder)]:
+            verb = "has" if any(written[folder] for folder in folders) else "may have"
+            advice = f"Keep the directory with `volume` in the entry {name}, or write `volume: none`"
+            found.append((pod, f"it {verb} written to {', '.join(folders)}, which no volume keeps. {advice}"))
+    return found

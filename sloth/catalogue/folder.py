@@ -246,8 +246,7 @@ def addon_of(addon_spec: AddonSpec) -> Addon:
     if addon_spec.use:
         template = read_template(addon_spec.use)
         release = Release(version=addon_spec.version or _name_version(template, addon_spec), kubernetes=("1.0", "1.999"))
-        images = template.images if addon_spec.is_isolated else ()  # a spec without the isolation needs no further image
-        return replace(template, name=addon_spec.name, namespace=addon_spec.namespace, releases=(release,), images=images)
+        return replace(template, name=addon_spec.name, namespace=addon_spec.namespace, releases=(release,))
     release = Release(version=addon_spec.version or addon_spec.ref or UNVERSIONED, kubernetes=("1.0", "1.999"))
     found = Addon(name=addon_spec.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
     return replace(found, stage="network", provides=(CNI,)) if addon_spec.name == CNI else found

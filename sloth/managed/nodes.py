@@ -13,7 +13,7 @@ from sloth.model.limits import stretched
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, Member, NodePool
 from sloth.model.node import HELD, NO_BALANCERS_LABEL
 from sloth.model.spec import ClusterSpec
-from sloth.phases.drain import SECONDS, rules
+from sloth.phases.drain import SECONDS, guard_files, rules
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -89,6 +89,7 @@ def drain_members(
     for member in members:
         how = rules(seconds or timeouts.get(member.pool, SECONDS), lives=member.ready, budgets=budgets, pods=pods)
         how = replace(how, in_turn=in_turn)
+        guard_files(member.name, how, client)
         try:
             client.maintenance.drain(member.name, how, refused=say)
         except KubernetesError as error:

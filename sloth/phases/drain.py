@@ -15,7 +15,7 @@ from sloth.model.limits import stretched
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, Order
 from sloth.model.waiver import Waiver
-from sloth.model.words import name_some
+from sloth.model.words import name_some, pluralize
 from sloth.node_setup.kubectl.api import check_node_alive
 from sloth.phases.pod_security import name_refused
 from sloth.phases.server import kubectl_of
@@ -150,12 +150,32 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     from sloth.kube.threads import outcomes
 
     client.maintenance.wait_for_api(stretched(CONTROL_PLANE_SECONDS))
+    raise_failures(nodes, outcomes([partial(guard_files, name, how, client) for name, how in nodes.items()], SlothError), then)
     _wait_for_storage(nodes, then, client, say)
     if why:
         raise_failures(nodes, outcomes([partial(_hold, client, name, why) for name in nodes], SlothError), then)
     client.maintenance.wait_for_leaders(stretched(CONTROL_PLANE_SECONDS))
     raise_failures(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
     return True
+
+
+def guard_files(name: str, how: Rules, client: Client) -> None:
+    """Refuse a drain that would delete files in an application's VOLUME which no PVC keeps. Raises SlothError."""
+    from sloth.applications.losses import list_endangered_pods
+    from sloth.kube.resource import key_of
+
+    if how.dead:
+        return
+    spared = {*how.allow.pods, *(how.keep if how.turn == "work" else ())}  # a reboot also ends the pods that stay
+    pods = [pod for pod in client.list("pods", "*", fields=f"spec.nodeName={name}") if key_of(pod) not in spared]
+    if endangered := list_endangered_pods(pods, client):
+        raise KubernetesError(
+            "kube/would-be-lost",
+            f"the files of {pluralize(len(endangered), 'pod')} of {name} would be lost: nothing was evicted",
+            detail="\n".join(f"{key_of(pod)}: {why}" for pod, why in endangered),
+            where=name,
+            hint=f"sloth nodes drain {name} --dry-run",
+        )
 
 
 def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say: Callable[[str], None]) -> None:

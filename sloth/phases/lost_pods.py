@@ -1,4 +1,4 @@
-"""Lists what draining nodes would destroy: pods that will not be recreated, and the data in emptyDir volumes."""
+"""Lists what draining nodes would destroy: pods that will not be recreated, and the files that no PVC keeps."""
 
 from __future__ import annotations
 
@@ -58,6 +58,7 @@ class ListLostPods:
 
 
 def _list(names: Sequence[str], client: Client, _say: object) -> list[LostPod]:
+    from sloth.applications.losses import list_endangered_pods
     from sloth.kube.resource import key_of
     from sloth.kube.workloads.triage import Allow, triage
 
@@ -67,6 +68,8 @@ def _list(names: Sequence[str], client: Client, _say: object) -> list[LostPod]:
         unmanaged = triage(pods, Allow(empty_dirs=True)).refused
         is_alive = bool(unmanaged) and _has_kubelet(name, client)  # the pods of a dead node are evicted in any case
         found += [LostPod(name, key_of(pod), why, is_alive) for pod, why in unmanaged]
+        endangered = list_endangered_pods(pods, client, inspects=False) if pods and _has_kubelet(name, client) else []
+        found += [LostPod(name, key_of(pod), why, True) for pod, why in endangered]
         found += [LostPod(name, key_of(pod), why, False) for pod, why in triage(pods, Allow(unmanaged=True)).refused]
     return found
 

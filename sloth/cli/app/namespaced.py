@@ -6,12 +6,15 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application, list_applications
 from sloth.applications.images import ImageChange, change_image, find_applications
-from sloth.applications.losses import list_live_losses
+from sloth.applications.losses import inspect_running, list_live_losses
+from sloth.applications.marker import read_marker
+from sloth.applications.pods import list_own
 from sloth.catalogue.consent import describe_losses, refuse_addons, select_consenting
 from sloth.catalogue.folder import name_image_version
 from sloth.cli.kube.target import KubeTarget
@@ -20,6 +23,7 @@ from sloth.errors import UsageError
 from sloth.kube import ApiError
 from sloth.kube.kubeconfig import load
 from sloth.kube.retry import patiently
+from sloth.kube.snapshot import read_ahead, remembering_reads
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
@@ -163,7 +167,10 @@ def roll_back_image(
 
 def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
     """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
-    with target.client(warns=False, audit=WriteLog(options)) as client, patiently(target.say, app.namespace):
+    with target.client(warns=False, audit=WriteLog(options)) as client, patiently(target.say, app.namespace), remembering_reads():
+        read_ahead(partial(read_marker, app, client), partial(list_own, app, client, "deployments"))
+        if options.dry_run is None:
+            inspect_running(app.name, app.namespace, client)
         losses = list_live_losses(app, client)
     refused = select_consenting({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):

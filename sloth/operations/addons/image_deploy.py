@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications.application import Application
 from sloth.applications.build import Build
 from sloth.applications.going_back import with_present_secrets
-from sloth.applications.images import ImageChange, Switched
+from sloth.applications.images import ImageChange, MakeVersion, Switched
 from sloth.applications.implied import with_needed_names
 from sloth.applications.journal import lock_application
+from sloth.applications.losses import inspect_running
 from sloth.applications.marker import read_deployed
 from sloth.applications.read_ahead import read_deploy_ahead
 from sloth.applications.revisions import Revisions
@@ -146,6 +147,8 @@ class _Deploy:
             if self._wanted and not self._changes_only_image(client):
                 return None
             pass_gate(context.loaded.spec, context.record, DEPLOY.gate)
+            if not is_dry:
+                inspect_running(app.name, app.namespace, client)
             change = ImageChange(app, client, say)
             revisions = Revisions(change.app, client, seal)
             loss = Loss(addons={app.name: _list_losses(change, revisions, self._image, client)})
@@ -153,7 +156,9 @@ class _Deploy:
                 return loss
             self._ask(loss)
             cluster = with_consent(context.cluster(), context.options, yes=self._yes, lose_volumes=self._lose_volumes)
-            return _switch(change, revisions, self._image, client, say, consent=Consent.of(cluster))
+            make_version = _prepare_versions(change, revisions, client, say, Consent.of(cluster))
+            switched = change.deploy(self._image, make_version, can_apply=bool(self._wanted))
+            return None if change.needs_entry else switched
 
     def _changes_only_image(self, client: Client) -> bool:
         notes: list[str] = []
@@ -203,7 +208,7 @@ def _list_losses(change: ImageChange, revisions: Revisions, image: str, client: 
     return revisions.list_losses(objects, is_new_build=True)
 
 
-def _switch(change: ImageChange, revisions: Revisions, image: str, client: Client, say: Say, *, consent: Consent) -> Switched:
+def _prepare_versions(change: ImageChange, revisions: Revisions, client: Client, say: Say, consent: Consent) -> MakeVersion:
     stored = with_present_secrets(change.app, revisions.read(revisions.complete[0]), client)
 
     def make_version(workloads: Sequence[Object], is_new: bool) -> Version:
@@ -211,7 +216,7 @@ def _switch(change: ImageChange, revisions: Revisions, image: str, client: Clien
         objects = [new.get(identify(item), item) for item in stored]
         return revisions.make_version(objects, name_version(change.app.name, objects), consent, say, stores=is_new)
 
-    return change.deploy(image, make_version)
+    return make_version
 
 
 def _note_in_state(options: Options, loaded: Loaded, name: str, image: str, written: str) -> None:

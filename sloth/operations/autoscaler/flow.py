@@ -18,6 +18,7 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.links import Guests
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.looks import find_server_phases
+from sloth.phases.lost_pods import ListLostPods
 from sloth.phases.machines import Machines
 from sloth.phases.maintenance import AdmitRounds
 from sloth.phases.preflight import Preflight
@@ -39,6 +40,11 @@ def keep(tools: Tools, name: str) -> list[Phase]:
 def annotate(tools: Tools) -> list[Phase]:
     """Tell cluster-autoscaler which nodes must stay. The phases change only annotations, so they need no lock."""
     return [*find_server_phases(tools), AnnotateKeptNodes(tools.distribution)]
+
+
+def guard_pods(tools: Tools, names: Collection[str]) -> list[Phase]:
+    """Refuse nodes whose drain would be refused, before they are marked as leaving."""
+    return [*find_server_phases(tools), ListLostPods(tuple(names), lambda _: None, hint="sloth autoscaler status")]
 
 
 def shrink(tools: Tools) -> list[Phase]:

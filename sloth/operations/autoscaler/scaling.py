@@ -25,7 +25,7 @@ from sloth.phases.plan import plan, with_counts
 from sloth.runtime.context import RunContext
 
 _REQUEST = Request(command=SERVE, is_repair=True, is_scaling=True)
-_LASTING_REFUSALS = ("volumes/would-be-lost", "usage/protected")
+_LASTING_REFUSALS = ("volumes/would-be-lost", "kube/would-be-lost", "usage/protected")
 
 
 @dataclass
@@ -74,6 +74,7 @@ class Scaling:
             return
         with self._part():
             try:
+                self._run(flow.guard_pods(self.context.tools, members))
                 self._change(replace(_REQUEST, remove=members, list_phases=flow.shrink))
             except SlothError as error:
                 has_begun = self._select_members(members) != list(members)

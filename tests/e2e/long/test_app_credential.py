@@ -106,9 +106,12 @@ def test_failing_front_page_is_rolled_back_without_health(site, visitor):
 
 
 def test_files_in_a_declared_directory_are_moved_to_the_volume_and_kept(site):
-    assert "keeps data in /srv/files" in run_pipeline(site, "deploy", f"{IMAGE}:files")
+    assert "addons/unkept-volume" in run_pipeline(site, "deploy", f"{IMAGE}:files", code=2)
+    write_entry_without_health(site, ", volume: none")
+    site.laptop.type("sloth up")
+    run_pipeline(site, "deploy", f"{IMAGE}:files")
     run_pipeline(site, "exec", "-- sh -c 'echo first >/srv/files/written'")
-    run_pipeline(site, "restart", code=15)
+    write_entry_without_health(site)
     site.laptop.type(re.search("first run `(.*?)`", site.laptop.type("sloth up --yes", code=15))[1])
     write_entry_without_health(site, ", replicas: 0")
     site.laptop.type("sloth up --allow-data-loss")

@@ -3,6 +3,9 @@
 import json
 import os
 import subprocess
+from contextlib import nullcontext, suppress
+from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -10,15 +13,21 @@ from sloth.applications.build import _render_pull
 from sloth.applications.folders import FILL_SCRIPT, extend_layout
 from sloth.applications.image_folders import is_temporary, parse_folders
 from sloth.applications.pods import get_container
+from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
+from sloth.kube import ApiError
 from sloth.kube.pod_security import violations
 from sloth.operations.addons.app_actions import deploy_app
+from sloth.phases.drain import empty, guard_files, rules
+from sloth.phases.lost_pods import _list as list_lost_pods
 from tests import tools
 from tests.kube.addons.application import VALUES
+from tests.kube.addons.test_app_access import kubeconfig, sloth  # noqa: F401
+from tests.kube.addons.test_app_deploys import read_images
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/image_folders.py", "sloth/applications/folders.py")
+COVERS = ("sloth/applications/image_folders.py", "sloth/applications/folders.py", "sloth/applications/losses.py")
 
 
 @pytest.fixture
@@ -59,10 +68,9 @@ def test_declared_directory_is_kept_in_one_place_until_the_entry_says_none(app, 
     assert not read_mounts(app) and ("persistentvolumeclaims", f"{app.name}-data") in app.read()
 
 
-def test_up_keeps_the_directory_of_an_image_that_a_deploy_has_brought(app, storage):
+def test_deploy_keeps_the_directory_of_its_image(app, storage):
     app.deploy(volume="/uploads")
     deploy_app(app.world.options, app.name, "shop:2", yes=True, lose_volumes=False)
-    up(app.world)
     assert read_mounts(app)["/uploads"] == "" and read_mounts(app)["/data"]
     assert up(app.world)["changed_addons"] == []
 
@@ -100,26 +108,123 @@ def test_image_without_a_shell_keeps_its_directory(app, storage, busybox):
 
 def test_image_without_a_shell_from_the_last_release_is_inspected_at_its_next_edit(app, storage, busybox):
     app.deploy(image="distroless:1")
-    app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
+    forget_folders(app)
     app.runner.volumes["distroless:1"] = ["/data"]
     assert up(app.world)["changed_addons"] == []
     app.deploy(image="distroless:1", memory="200Mi")
     assert list(read_mounts(app)) == ["/data"] and up(app.world)["changed_addons"] == []
 
 
-def test_replicas_get_no_common_directory_unasked(app, storage):
-    app.deploy(image="shop:2", replicas=2)
-    assert not read_mounts(app)
+def forget_folders(app):
+    """Make the marker one of sloth 0.5.0."""
+    app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
 
 
-def test_site_keeps_running_in_a_cluster_without_storage(app):
+def start_pod(app):
+    """Create the site's pod on a node of its own, whose kubelet does not run commands. Return the node's name."""
+    client, template = app.client, app.read()["deployments", app.name]["template"]
+    client.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": app.name}})
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "site", "uid": "1", "controller": True}
+    meta = {**template["metadata"], "name": "site", "ownerReferences": [owner]}
+    client.create(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": {**template["spec"], "nodeName": app.name}}, app.name
+    )
+    state = {"name": "app", "image": "a", "imageID": "a", "ready": True, "restartCount": 0, "state": {"running": {}}}
+    client.patch("pods", "site", {"status": {"phase": "Running", "containerStatuses": [state]}}, app.name, subresource="status")
+    return app.name
+
+
+@pytest.fixture
+def node(app):
+    yield
+    with suppress(ApiError):
+        app.client.delete("nodes", app.name)
+
+
+def refusal(work, *arguments, **options):
+    with pytest.raises(SlothError) as refused:
+        work(*arguments, **options)
+    return refused.value
+
+
+def test_replicas_are_refused_until_the_entry_says_what_happens_to_the_files(app, storage):
+    app.deploy(replicas=2)
+    deploy = partial(deploy_app, app.world.options, app.name, "shop:2", yes=True, lose_volumes=True)
+    for error in (refusal(deploy), refusal(app.deploy, image="shop:2", replicas=2)):
+        assert error.code == "addons/unkept-volume" and "`volume: {path: [/data], shared: true}`" in error.detail
+    assert read_images(app) == {"shop:1"}
+    app.deploy(image="shop:2", replicas=2, volume="none")
+    assert read_images(app) == {"shop:2"} and not read_mounts(app)
+    assert refusal(app.deploy, image="shop:2", replicas=2).code == "addons/unkept-volume"
+    app.deploy(image="shop:2", replicas=2, volume={"path": ["/data"], "shared": True})
+    assert list(read_mounts(app)) == ["/data"]
+
+
+def test_new_directory_is_refused_in_a_cluster_without_storage(app):
     app.runner.volumes["shop:2"] = ["/data"]
-    app.deploy(image="shop:2")
-    assert not read_mounts(app)
+    error = refusal(app.deploy, image="shop:2")
+    assert error.code == "addons/unkept-volume" and "no default StorageClass" in error.detail
+    assert read_images(app) == {"shop:1"}
+
+
+def test_credential_deploys_only_images_that_declare_no_further_directory(app, storage, kubeconfig, node, monkeypatch):  # noqa: F811
+    access = ("--kubeconfig", kubeconfig)
+    said = sloth("deploy", "shop:2", *access, code=2).output
+    assert "addons/unkept-volume" in said and read_images(app) == {"shop:1"}
+    forget_folders(app)
+    start_pod(app)
+    found = {}
+    monkeypatch.setattr("sloth.applications.losses._search_pod", lambda *_: found)
+    sloth("deploy", "shop:2", *access, code=2)
+    found["/data"] = False  # the pipeline has always deployed such images
+    sloth("deploy", "shop:2", *access)
+    app.runner.volumes["shop:3"] = ["/data"]
+    sloth("deploy", "shop:3", *access)
+    assert read_images(app) == {"shop:3"}
+
+
+def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(app, storage, busybox, node):
+    app.deploy(image="distroless:1")
+    forget_folders(app)
+    app.runner.volumes["distroless:1"] = ["/data"]
+    start_pod(app)
+    for _ in range(2):
+        error = refusal(app.deploy, image="distroless:1", memory="200Mi")
+        assert error.code == "addons/data-loss" and "/data" in error.detail and not read_mounts(app)
+    bring_up(app.world.options, yes=True, lose_volumes=True)
+    assert list(read_mounts(app)) == ["/data"]
+
+
+def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
+    name, found, how = start_pod(app), {"/data": False, "/tmp": True}, rules(1)
+    monkeypatch.setattr("sloth.applications.losses._search_pod", lambda *_: found)
+    guard_files(name, how, app.client)
+    found["/data"] = True
+    error = refusal(empty, {name: how}, "upgrade", "", app.client, print)
+    assert error.code == "kube/would-be-lost" and "/data" in error.detail and "`volume: none`" in error.detail
+    assert not app.client.get("nodes", name)["spec"].get("unschedulable")
+    (lost,) = list_lost_pods([name], app.client, None)
+    assert lost.refused
+    refusal(guard_files, name, replace(how, keep=[lost.key], turn="reboot"), app.client)
+    for harmless in (replace(how, keep=[lost.key], turn="work"), rules(1, pods=[lost.key]), rules(1, lives=False)):
+        guard_files(name, harmless, app.client)
+    app.deploy(volume="none")
+    guard_files(name, how, app.client)
+
+
+@pytest.mark.parametrize("declared", [[], ["/data"]])
+def test_drain_inspects_an_image_without_a_shell_from_the_last_release(app, busybox, node, declared):
+    app.deploy(image="distroless:1")
+    forget_folders(app)
+    app.runner.volumes["distroless:1"] = declared
+    name = start_pod(app)
+    with pytest.raises(SlothError, match="would be lost") if declared else nullcontext():
+        guard_files(name, rules(1), app.client)
+    assert up(app.world)["changed_addons"] == []
 
 
 def test_pod_of_the_last_release_stays_until_an_edit_and_its_files_stop_that_edit(app, storage, monkeypatch):
-    app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
+    forget_folders(app)
     is_written = {"/data": True}
     for module in ("losses", "addon"):
         monkeypatch.setattr(f"sloth.applications.{module}.find_unkept_folders", lambda *_: is_written)
