@@ -71,6 +71,8 @@
     applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
+- reason: It writes only an annotation of an application's marker. See tests/kube/addons/test_app_image_folders.py.
+  modules: [applications/losses]
 - reason: It only restarts Deployments. See tests/kube/addons/test_database_clients.py.
   modules: [applications/database_clients]
 - reason: It writes only the Secret with the key of an application's bucket, and restarts that application.

@@ -6,7 +6,7 @@ from sloth.errors import ConnectError
 from sloth.kube import Client
 from sloth.model.volume import Volume
 from sloth.operations.autoscaler.phase_keep import readmit
-from sloth.phases import volume_guard
+from sloth.phases import lost_pods, volume_guard
 from sloth.phases.leave_check import mark_leaving
 from sloth.testing.kube import FakeKube
 
@@ -27,6 +27,15 @@ def test_node_with_a_volume_stays_while_others_go(stored, capsys):
     assert "PVC shop/orders" in capsys.readouterr().err.partition("batch-1 is not removed: ")[2]
     assert stored.caller.loop().targets == {"work": 1, "batch": 1}
     assert stored.up() == []
+
+
+def test_node_with_files_that_no_volume_keeps_stays_in_service(scaled, monkeypatch, capsys):
+    scaled.scale({"batch": 2})
+    pod = lost_pods.LostPod("batch-1", "shop/web", "it has written to /data", refused=True)
+    monkeypatch.setattr(lost_pods, "_list", lambda names, *_: [pod] if "batch-1" in names else [])
+    assert scaled.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "work-1"]
+    assert "/data" in capsys.readouterr().err.partition("batch-1 is not removed: ")[2]
+    assert not scaled.world.state.load().node("batch-1").leaving
 
 
 def test_removal_that_somebody_began_is_not_finished_either(stored):
