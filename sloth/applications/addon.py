@@ -268,7 +268,7 @@ class TemplateAddon(ExternalAddon):
 
     def _pull(self, switch: Switch, say: Say) -> None:
         """Pull the new images, and render the objects with the builds that have arrived."""
-        if self._must_pull:
+        if self._must_pull and "volumes" not in self._deployed:
             inspect_running(self._name, self._namespace, self._client, self._wait)
         build = switch.pull(self._unpinned, again=self._spec.pulls_again, wait=self._wait) if self._must_pull else self._build
         if self._server and self._server_digest is None:

@@ -193,7 +193,7 @@ def _assume_written(pod: Object, client: Client) -> Written:
     """Return the unkept directories of a pod that cannot be searched. A container that has ended has lost its files already."""
     meta, workload = pod["metadata"], _as_workload(pod)
     states = {each["name"]: each.get("state", {}) for each in pod["status"].get("containerStatuses", ())}
-    if "running" not in states.get(get_container(workload)["name"], {}):
+    if "deletionTimestamp" in meta or "running" not in states.get(get_container(workload)["name"], {}):
         return {}
     marker = _find_marker(meta["labels"].get(PART_OF, ""), meta["namespace"], client)
     return dict.fromkeys(list_unkept(workload, _read_declared(marker) or ()))
