@@ -183,7 +183,7 @@ def test_credential_deploys_only_images_that_declare_no_further_directory(app, s
     assert read_images(app) == {"shop:3"}
 
 
-def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(app, storage, busybox, node):
+def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(app, storage, busybox, node, monkeypatch):
     app.deploy(image="distroless:1")
     forget_folders(app)
     app.runner.volumes["distroless:1"] = ["/data"]
@@ -191,6 +191,7 @@ def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(ap
     for _ in range(2):
         error = refusal(app.deploy, image="distroless:1", memory="200Mi")
         assert error.code == "addons/data-loss" and "/data" in error.detail and not read_mounts(app)
+    monkeypatch.setattr("sloth.applications.switch.stop_pods", lambda *_, **__: None)  # no kubelet would end the pod
     bring_up(app.world.options, yes=True, lose_volumes=True)
     assert list(read_mounts(app)) == ["/data"]
 
