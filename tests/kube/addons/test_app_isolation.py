@@ -234,7 +234,7 @@ def test_a_cluster_that_enforces_no_policy_is_not_called_isolated(read, addons, 
     assert [text[: len(warning)] for text in found] == ([warning] if warning else [])
 
 
-def test_only_the_isolation_brings_an_image_and_every_command_chooses_the_same_one(read):
+def test_every_application_brings_busybox_and_every_command_chooses_the_same_one(read):
     entries = [
         entry("cache", port=6379),
         entry("idle", port=1, replicas=0),
