@@ -164,7 +164,7 @@ def find_unkept_folders(deployment: Object, client: Client) -> Written:
     """Return the folders that the image declares and no volume keeps, each with whether a running pod has written there."""
     found: Written = {}
     for pod in list_live_pods(deployment, client, phase="Running"):
-        listed = _search_pod(pod, client)
+        listed = search_pod(pod, client)
         for folder, is_written in (_assume_written(pod, client) if listed is None else listed).items():
             if is_written or found.get(folder, False) is False:
                 found[folder] = is_written
@@ -173,7 +173,7 @@ def find_unkept_folders(deployment: Object, client: Client) -> Written:
     return dict(sorted(found.items()))
 
 
-def _search_pod(pod: Object, client: Client) -> Written | None:
+def search_pod(pod: Object, client: Client) -> Written | None:
     """Return None if no shell runs in the pod. Only a shell can tell, because Kubernetes does not report an image's volumes."""
     namespace, container = pod["metadata"]["namespace"], get_container(_as_workload(pod))["name"]
     timed = client.with_timeout(stretched(_SECONDS))
@@ -245,7 +245,7 @@ def list_newly_unkept(web: Object, declared: Sequence[str], client: Client) -> l
     marker = _find_marker(name_of(web), web["metadata"]["namespace"], client)
     before = _read_declared(marker) if marker["data"] else ()
     if before is None:  # sloth 0.5.0 has deployed it, and a pipeline must not stop on a guess
-        searches = (_search_pod(pod, client) for pod in list_live_pods(live, client, phase="Running"))
+        searches = (search_pod(pod, client) for pod in list_live_pods(live, client, phase="Running"))
         before = next((tuple(found) for found in searches if found is not None), tuple(declared))
     return sorted(set(unkept) - set(list_unkept(live, before)))
 
@@ -265,7 +265,7 @@ def list_endangered_pods(pods: Sequence[Object], client: Client, *, inspects: bo
         (web,) = client.look_up([(client.resource("deployments"), namespace, name)])
         if web is None or discards_files(web) or "deletionTimestamp" in pod["metadata"]:
             continue
-        listed = _search_pod(pod, client)
+        listed = search_pod(pod, client)
         if listed is None and inspects:
             inspect_running(name, namespace, client, any_image=True)
         written = _assume_written(pod, client) if listed is None else listed

@@ -10,7 +10,7 @@ from sloth.applications.app import select_pods
 from sloth.applications.application import Application
 from sloth.applications.folders import DISCARD
 from sloth.applications.image_folders import list_unkept
-from sloth.applications.losses import find_unkept_folders
+from sloth.applications.losses import search_pod
 from sloth.applications.marker import Configuration, read_deployed
 from sloth.applications.pods import find_web, has_second_pod, list_live_pods
 from sloth.applications.postgres import DATABASE
@@ -36,8 +36,9 @@ def may_add_pod(entry: AddonSpec, live_web: Object | None, marker: Mapping[str, 
     if deployed and deployed[1].folders is not None:
         return not list_unkept(live_web, deployed[1].folders)
     # A marker of 0.5.0 lacks the VOLUMEs, and only a shell in a running pod can list them.
-    can_look = deployed and deployed[1].has_shell and list_live_pods(live_web, client, phase="Running")
-    return bool(can_look) and not list_unkept(live_web, find_unkept_folders(live_web, client))
+    pods = list_live_pods(live_web, client, phase="Running")
+    found = search_pod(pods[0], client) if pods else None
+    return found is not None and not list_unkept(live_web, found)
 
 
 def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:

@@ -174,7 +174,7 @@ def test_credential_deploys_only_images_that_declare_no_further_directory(app, s
     forget_folders(app)
     start_pod(app)
     found = {}
-    monkeypatch.setattr("sloth.applications.losses._search_pod", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.losses.search_pod", lambda *_: found)
     sloth("deploy", "shop:2", *access, code=2)
     found["/data"] = False  # the pipeline has always deployed such images
     sloth("deploy", "shop:2", *access)
@@ -198,7 +198,7 @@ def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(ap
 
 def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
     name, found, how = start_pod(app), {"/data": False, "/tmp": True}, rules(1)
-    monkeypatch.setattr("sloth.applications.losses._search_pod", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.losses.search_pod", lambda *_: found)
     guard_files(name, how, app.client)
     found["/data"] = True
     error = refusal(empty, {name: how}, "upgrade", "", app.client, print)

@@ -108,8 +108,8 @@ def test_site_of_the_last_release_gets_a_second_pod_only_if_it_is_known_to_have_
     app, add_worker, monkeypatch, found, replicas
 ):
     app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
-    monkeypatch.setattr("sloth.applications.spread.list_live_pods", lambda *_, **__: [] if found is None else [{}])
-    monkeypatch.setattr("sloth.applications.spread.find_unkept_folders", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.spread.list_live_pods", lambda *_, **__: [{}])
+    monkeypatch.setattr("sloth.applications.spread.search_pod", lambda *_: found)
     add_worker()
     app.deploy()
     assert read_web(app)["spec"]["replicas"] == replicas
