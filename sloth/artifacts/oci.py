@@ -72,6 +72,7 @@ def write_image(
     entrypoint: Sequence[str],
     base: Sequence[Path] = (),
     arch: str = "amd64",
+    links: Mapping[str, str] | None = None,
 ) -> None:
     """Write an image archive of `files` (path in the image -> local file, made executable) over uncompressed `base` layers.
 
@@ -79,7 +80,7 @@ def write_image(
     """
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".image-") as folder:
         own = Path(folder) / "layer.tar"
-        write_layer(own, files)
+        write_layer(own, files, links)
         layers = [file_blob(LAYER, path) for path in (*base, own)]
         config = bytes_blob(CONFIG, compact(_config(layers, entrypoint, arch)))
         write_archive(target, ref, config=config, layers=layers)
@@ -96,11 +97,12 @@ def _config(layers: Sequence[Blob], entrypoint: Sequence[str], arch: str) -> dic
     }
 
 
-def write_layer(target: Path, files: Mapping[str, Path]) -> None:
-    """Write a layer of executables, with their parent folders and a world-writable /tmp."""
+def write_layer(target: Path, files: Mapping[str, Path], links: Mapping[str, str] | None = None) -> None:
+    """Write a layer of executables and symbolic links, with their parent folders and a world-writable /tmp."""
     with tarfile.open(target, "w", format=tarfile.PAX_FORMAT) as tar:
         wanted = {name.strip("/"): path for name, path in files.items()}
-        folders = {str(parent) for name in wanted for parent in PurePosixPath(name).parents} - {"."} | {"tmp"}
+        linked = {name.strip("/"): path for name, path in (links or {}).items()}
+        folders = {str(parent) for name in (*wanted, *linked) for parent in PurePosixPath(name).parents} - {"."} | {"tmp"}
         for folder in sorted(folders):
             entry = tarfile.TarInfo(folder)
             entry.type, entry.mode = tarfile.DIRTYPE, 0o1777 if folder == "tmp" else 0o755
@@ -110,6 +112,10 @@ def write_layer(target: Path, files: Mapping[str, Path]) -> None:
             entry.mode, entry.size = 0o755, path.stat().st_size
             with path.open("rb") as stream:
                 tar.addfile(entry, stream)
+        for name, destination in sorted(linked.items()):
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.linkname = tarfile.SYMTYPE, destination
+            tar.addfile(entry)
 
 
 def write_archive(

@@ -175,6 +175,7 @@ class Addon:
             kind="image",
             ref=image["ref"],
             path=image.get("path", ""),
+            link=image.get("link", ""),
             source=_source(image["source"], built) if "source" in image else "",
             source_version=image.get("sourceVersion", release.built_as if "source" in image else ""),
             package=image.get("package", ""),

@@ -15,7 +15,7 @@ Kind = Literal["binary", "image", "file"]
 class Need:
     """One file or image that is needed on nodes, with every way to get it.
 
-    Placeholders in `url`, `checksum_url`, `member`, `path` and `ref`: `{version}`, `{number}` (the version without `v`),
+    Placeholders in `url`, `checksum_url`, `member`, `path`, `link` and `ref`: `{version}`, `{number}` (the version without `v`),
     `{arch}`, and `{-arch}`, which is `-arm64`, or nothing for amd64.
 
     With `member` set, the file is extracted from that path in the tar.gz. `source` names a folder of Go module files,
@@ -29,6 +29,7 @@ class Need:
     version: str  # as upstream writes it: `v1.36.3`
     kind: Kind
     path: str = ""  # binary: where it goes on a node; image: where its binary is in the image
+    link: str = ""  # image from source: a symbolic link to its binary
     ref: str = ""  # image: `registry.k8s.io/kube-apiserver:v1.36.3`, the name under which it is imported
     url: str = ""  # binary, file: upstream address
     checksum_url: str = ""  # the digests that upstream publishes of what `url` gives: SHA-256

@@ -13,6 +13,7 @@ azure-csi: {use: volume, provider: azure, asks: *azure, storage_class: azure-sta
 calico: {use: policy}
 cert-manager: {use: cert-manager}
 cilium: {use: policy}
+cloudnative-pg: {refused: it needs three nodes without taints}
 crossplane: {use: crossplane}
 descheduler: {use: descheduler}
 digitalocean-ccm: {use: address, provider: digitalocean, asks: [token]}

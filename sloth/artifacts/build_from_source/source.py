@@ -185,9 +185,10 @@ class GoBuilder:
     def _pack(self, variant: Variant, key: str, binary: Stored | None, base: Sequence[Path]) -> Stored:
         self._emit(Event(kind="machine", title=f"pack {variant.ref}"))
         files = {variant.need.path: binary.path} if binary else {}
+        links = {variant.need.link.format(arch=self._arch): variant.need.path} if variant.need.link else {}
         with self._store.scratch() as folder:
             archive = folder / "image.tar"
-            oci.write_image(archive, variant.ref, files, entrypoint=list(files), base=base, arch=self._arch)
+            oci.write_image(archive, variant.ref, files, entrypoint=list(files), base=base, arch=self._arch, links=links)
             blob = self._store.adopt(archive)
         self._store.remember(key, blob)
         return blob
