@@ -471,6 +471,7 @@ SUITES = (
     long("node_downloads", 6, covers="sloth/artifacts/node_download"),
     long("garage", 15, covers="addons/garage sloth/applications/garage.py sloth/cluster/claims/phase.py"),
     long("invited_host", 4, covers="sloth/phases/invitations.py"),
+    long("three_servers", 60, builds=7, covers="addons/cloudnative-pg addons/postgres sloth/applications/replicas.py"),
     long("own_ssh", 6, builds=1, covers="providers/ssh"),
     long("update", 5, covers="sloth/operations/nodes/update"),
     long("upgrade", 21, builds=8, covers="sloth/operations/upgrade sloth/phases/rolling"),

@@ -25,10 +25,19 @@ PASSWORD_HASH_ALGO = pbkdf2_v1
 DB_TYPE = postgres
 HOST = $DB_HOST
 NAME = app
-USER = postgres
+USER = ${DB_USER:-postgres}
 PASSWD = $DB_PASSWORD
 [log]
 LEVEL = Warn
+END
+[ -z "${BUCKET-}" ] || grep -q minio "$GITEA_APP_INI" || cat >>"$GITEA_APP_INI" <<END
+[storage]
+STORAGE_TYPE = minio
+MINIO_ENDPOINT = ${AWS_ENDPOINT_URL#http://}
+MINIO_ACCESS_KEY_ID = $AWS_ACCESS_KEY_ID
+MINIO_SECRET_ACCESS_KEY = $AWS_SECRET_ACCESS_KEY
+MINIO_LOCATION = $AWS_REGION
+MINIO_BUCKET = $BUCKET
 END
 exec "$@"
 """

@@ -354,7 +354,20 @@ def _render_lost_writes(results: Results) -> str:
     return _render_table(results, ["not in the bucket, median", "at most", "lost in the restore"], [("lost-writes", figures)])
 
 
+def _render_lost_server(results: Results) -> str:
+    if "lost-server" not in results:
+        return "Not measured yet."
+    found = results["lost-server"]["result"]
+    cells = [
+        ", ".join(f"{cut:.0f} s" for cut in found["cuts"]),
+        f"{found['reboot']:.0f} s",
+        f"{found['lost']} of {found['written']:,}",
+    ]
+    return _render_table(results, ["three power cuts", "reboots", "lost writes"], [("lost-server", cells)])
+
+
 _RENDERERS: dict[str, Callable[[Results], str]] = {
+    "lost-server": _render_lost_server,
     "lost-writes": _render_lost_writes,
     "wal-replay": lambda results: _render_table(results, WAL_HEADER, list_wal_rows(results)),
     "deploys": lambda results: _render_table(results, DEPLOY_HEADER, list_deploy_rows(results)),

@@ -33,8 +33,8 @@ ADDONS = registry.names("addons")
 # The suite that runs an addon on nodes: the one with its name, or one that it shares.
 SUITE_OF = {name: suite.name for name in ADDONS for suite in SUITES if suite.name in (f"long/addon-{name}", f"vm/{name}")}
 SUITE_OF |= {"local-path": "cluster", "metrics-server": "long/hardening"}
-SUITE_OF |= {"cert-manager": "long/home", "metallb": "long/home"}
 SUITE_OF |= {"garage": "long/garage"}
+SUITE_OF |= {"cert-manager": "long/home", "metallb": "long/home", "cloudnative-pg": "long/three-servers"}
 SKIPPED = ("flux", "sealed-secrets")  # their suites need files that not every machine has
 OURS = [name for name in ADDONS if addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
 SERVED = re.compile(r"[a-z]+(\.authorization)?\.k8s\.io")  # groups that every API server has

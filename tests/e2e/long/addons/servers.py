@@ -47,10 +47,10 @@ def serving(lab, application, tls=None):
         server.server_close()
 
 
-def self_signed(folder, name):
+def self_signed(folder, name, days=1):
     """The files of a certificate for `DNS:NAME` or `IP:ADDRESS`, and of its key."""
     certificate, key = folder / "tls.crt", folder / "tls.key"
-    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "1", "-subj", "/CN=test"]
+    command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", str(days), "-subj", "/CN=test"]
     command += ["-addext", f"subjectAltName={name}", "-out", certificate, "-keyout", key]
     subprocess.run(command, check=True, capture_output=True)
     return certificate, key
