@@ -1,5 +1,5 @@
 name: postgres
-summary: One PostgreSQL server, with a kept password and consistent backups
+summary: PostgreSQL on one or three servers, with a kept password and consistent backups
 stage: apps
 tested: run
 versions:  # of the template; `values.version` is PostgreSQL's
@@ -17,6 +17,11 @@ values:
       pattern: ^(?!(14\.(9|1?[0-8])|15\.([0-9]|1[0-3])|16\.[0-9]|17\.[0-5])$)(1[4-9]|[2-9][0-9])(\.[0-9]{1,2})?$
       x-rule: a major from 14 on, or a release in quotes from "14.19", "15.14", "16.10" or "17.6" on
       default: 18  # never raise it: databases without a `version` have data of this major
+    replicas:
+      type: integer
+      description: Number of servers. With 3, CloudNativePG keeps a synchronous copy on three nodes, and fails over by itself.
+      enum: [1, 3]
+      default: 1
     size:
       type: string
       description: Size of the volume. Log that waits for the backup location may take a quarter of it.

@@ -54,7 +54,15 @@ from sloth.applications.marker import (
 )
 from sloth.applications.namespace_level import LevelChange, plan_level
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
-from sloth.applications.postgres import create_password, find_server, lacks_password, without_restarts
+from sloth.applications.postgres import (
+    OWNER,
+    REPLICATED_OWNER,
+    create_password,
+    find_server,
+    is_replicated,
+    lacks_password,
+    without_restarts,
+)
 from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait
@@ -279,7 +287,7 @@ class TemplateAddon(ExternalAddon):
         self._render(build)
 
     def _starts_empty(self, proposal: Proposal) -> bool:
-        return any(change.entry.kind == _CLAIM and change.action == "create" for change in proposal.changes)
+        return any(change.entry.kind in (_CLAIM, "Cluster") and change.action == "create" for change in proposal.changes)
 
     def _migrates(self, proposal: Proposal) -> bool:
         """Return whether the migration or its data is new, or an interrupted deploy has left one."""
@@ -296,6 +304,9 @@ class TemplateAddon(ExternalAddon):
         is_replaced = any(replaces_pods(change) for change in list_running(proposal) if change.entry.name == self._name)
         is_new_image = self._must_pull or self._marker["data"].get("imageID", "") != self._deployed.get("imageID", "")
         return is_exclusive(self._objects) and (is_replaced or is_new_image or self._migrates(proposal))
+
+    def _is_replicated(self) -> bool:
+        return bool(self._server and is_replicated(self._server))
 
     def _lacks_password(self) -> bool:
         return bool(self._database) and lacks_password(self._database, self._namespace, self._client)
@@ -357,12 +368,14 @@ class TemplateAddon(ExternalAddon):
         if self._bucket:
             self._bucket.provide(say)
         if self._lacks_password():
-            create_password(self._database, self._namespace, self._client, {PART_OF: self._name})
+            role = REPLICATED_OWNER if self._is_replicated() else OWNER
+            create_password(self._database, self._namespace, self._client, {PART_OF: self._name}, role)
         if not self._is_new_version(comparison.proposal):
             consent.announce(self._name, comparison.plan.losses, say)
             return self._apply(comparison.proposal, seal, consent, say)
         entries = self._switch(comparison, seal, consent, say)
-        wait(entries)
+        # The StatefulSet of a database with replicas serves no client, and its node may be down.
+        wait([each for each in entries if not (each.kind == "StatefulSet" and self._is_replicated())])
         for ingress in self._select("Ingress"):
             say(Activity(f"{self._name}: waiting for its certificate"))
             address = f"https://{ingress['spec']['rules'][0]['host']}{get_path(self._spec.values).rstrip('/')}"

@@ -22,15 +22,17 @@ from sloth.applications.folders import (
     normalize,
     render_fill,
 )
-from sloth.applications.network_policy import render_policy, select_ingress_controllers
+from sloth.applications.network_policy import render_policy, select_ingress_controllers, select_namespace
 from sloth.applications.parts import render_part
 from sloth.applications.pods import SECOND_POD
-from sloth.applications.postgres import DATABASE, render_database
+from sloth.applications.postgres import DATABASE, OPERATOR, OPERATOR_NAMESPACE, has_replicas, render_database
 from sloth.applications.texts import Secrets, Variables, escape, has_reference, list_text_errors
 from sloth.catalogue.folder import APP, POSTGRES, read_template
 from sloth.catalogue.ingress import name_entry_point
+from sloth.catalogue.render import KEEP
 from sloth.catalogue.source import Object
 from sloth.model.autoscaling import forbid_eviction
+from sloth.model.copies import COPY_OF
 from sloth.model.spec import EMPTY, AddonSpec
 
 PART_OF = "app.kubernetes.io/part-of"
@@ -60,9 +62,18 @@ def render_entry(
         name, values = name_database(entry), get_database_values(entry)
         objects += render_database(name, entry.namespace, values, {PART_OF: entry.name})
         if entry.is_isolated:
-            value = "allowFrom" if entry.use == POSTGRES else "database.allowFrom"
-            objects.append(render_policy(name, entry.namespace, {DATABASE: name}, values.get("allowFrom", ()), value=value))
+            objects.append(_render_database_policy(entry, name, values))
     return objects
+
+
+def _render_database_policy(entry: AddonSpec, name: str, values: Mapping[str, Any]) -> Object:
+    value = "allowFrom" if entry.use == POSTGRES else "database.allowFrom"
+    peers = [select_namespace(OPERATOR_NAMESPACE, {"app.kubernetes.io/name": OPERATOR})] if has_replicas(values) else []
+    policy = render_policy(name, entry.namespace, {DATABASE: name}, values.get("allowFrom", ()), value=value, peers=peers)
+    if has_replicas(values):
+        policy["spec"]["podSelector"] = {"matchLabels": {COPY_OF: name}}
+        policy["metadata"]["annotations"][KEEP] = "true"  # the servers outlast the removal of the entry
+    return policy
 
 
 def select_pods(name: str) -> dict[str, str]:
@@ -202,6 +213,7 @@ class _App:
             opensVolume=values["hasVolume"] and not values["user"],
             preparesVolume=bool(values["fill"] or (values["hasVolume"] and not values["user"])),
             restartPolicy=restart,
+            failsOver=has_own_database(self._entry) and has_replicas(get_database_values(self._entry)),
             dropsRaw=self._entry.is_isolated,
             context=self._render_context() or "",
             **{"command": [], "args": []} | {"args" if values["entrypoint"] is None else "command": list(map(escape, words))},

@@ -129,6 +129,33 @@ def rejects_privileged_pods(namespace: str, client: Client) -> bool:
     return False
 
 
+def _has_local_role(binding: Object, client: Client) -> bool:
+    """Return whether a RoleBinding grants only what the servers of a replicated database need in their own namespace."""
+    if binding["roleRef"]["kind"] != "Role":
+        return False
+    (role,) = client.look_up([(client.resource("roles"), binding["metadata"]["namespace"], binding["roleRef"]["name"])])
+    return role is not None and all(
+        _is_local(group, resource, rule)
+        for rule in role.get("rules") or ()
+        for group in rule.get("apiGroups", ())
+        for resource in rule.get("resources", ())
+    )
+
+
+def _is_local(group: str, resource: str, rule: Object) -> bool:
+    is_read = set(rule["verbs"]) <= set(_READ)
+    if group == "postgresql.cnpg.io":  # a Cluster or Pooler could publish a Service
+        return is_read or not ("*" in resource or resource in ("clusters", "poolers"))
+    if (group, resource) == ("", "secrets"):
+        return is_read and bool(rule.get("resourceNames"))
+    return (group, resource) in (
+        ("", "configmaps"),
+        ("", "events"),
+        ("events.k8s.io", "events"),
+        ("coordination.k8s.io", "leases"),
+    )
+
+
 def list_ways_out(namespace: str, client: Client, *, only_elsewhere: bool = False) -> list[str]:
     """Describe the bindings that give a ServiceAccount of this namespace any permissions, because any pod there can use it."""
     found = []
@@ -138,7 +165,7 @@ def list_ways_out(namespace: str, client: Client, *, only_elsewhere: bool = Fals
     ):
         for item in items:
             home = item["metadata"].get("namespace")  # a RoleBinding's subject may leave its namespace out
-            if only_elsewhere and home == namespace:
+            if home == namespace and (only_elsewhere or _has_local_role(item, client)):
                 continue
             for subject in item.get("subjects") or ():
                 is_account = subject["kind"] == "ServiceAccount" and (subject.get("namespace") or home) == namespace

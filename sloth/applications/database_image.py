@@ -34,4 +34,6 @@ def with_image_digest(objects: Sequence[Object], digest: str | None) -> list[Obj
         container = get_container(server, CONTAINER)
         container["image"] += f"@{digest}"
         server["metadata"].setdefault("annotations", {})[_PINNED] = container["image"]
+        for catalog in (item for item in pinned if item["kind"] == "ImageCatalog"):
+            catalog["spec"]["images"][0]["image"] = container["image"]
     return pinned

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.applications.postgres import AS_SUPERUSER, CONTAINER, OWNER
+from sloth.applications.postgres import AS_SUPERUSER, CONTAINER, Primary
 from sloth.errors import SlothError, UsageError
 from sloth.model.program_output import quote_output
 from sloth.model.words import name_some
@@ -30,7 +30,9 @@ for object in select replace(type, '-', ' ') as kind, identity from pg_shdepend,
     or (classid, objid) in (select classid, objid from pg_depend where deptype = 'e'))
   order by type = 'sequence'
 loop execute format('alter %s %s owner to current_user', object.kind, object.identity); end loop;
-reassign owned by {_LOADING} to {OWNER};
+reassign owned by {_LOADING} to {{owner}};
+-- With replicas, `OWNER TO postgres` has named the operator's superuser.
+if 'postgres'::regrole::oid not in (10, '{{owner}}'::regrole::oid) then reassign owned by postgres to {{owner}}; end if;
 drop role {_LOADING};
 end $$"""  # noqa: S608  of constants
 # Statements that may fail: the source's roles do not exist here, `--clean` finds nothing to drop, and servers before 17
@@ -81,6 +83,7 @@ class DumpLoader:
 
     client: Client
     server: str
+    primary: Primary
 
     def replace_database(self, kind: str, blocks: Iterator[bytes], *, drops_tables: bool) -> str:
         """Return the name under which the former database is kept. Raises SlothError.
@@ -93,11 +96,11 @@ class DumpLoader:
             f"drop database if exists {_LOADING}",
             f"drop role if exists {_LOADING}",
             f"create role {_LOADING} login superuser",
-            f"create database {_LOADING} owner {OWNER} template template0",
+            f"create database {_LOADING} owner {self.primary.owner} template template0",
         )
         try:
             self._load(kind, blocks)
-            self._query(_LOADING, _HAND_OVER)
+            self._query(_LOADING, _HAND_OVER.format(owner=self.primary.owner))
             self._run("sh", "-c", _CREATE_EXTENSIONS)
             has_rows = self._list_filled_tables(_LOADING)  # not after --schema-only
             loaded = self._query(_LOADING, _LIST_TABLES) if has_rows else []
@@ -123,7 +126,7 @@ class DumpLoader:
 
         unpack = f"{{ pg_restore --format={kind} --no-owner --no-acl --file=- || echo 'pg_restore: error: failed' >&2; }} | "
         script = _LOAD if kind == _PLAIN else unpack + _LOAD
-        done = self.client.exec(f"statefulset/{self.server}", ["sh", "-c", script], container=CONTAINER, stdin=remember_tail())
+        done = self.client.exec(self.primary.pod, ["sh", "-c", script], container=CONTAINER, stdin=remember_tail())
         errors = _list_errors(done.stderr.decode(errors="replace"))
         if errors or done.code:
             raise refuse_dump("the dump cannot be loaded", quote_output("\n".join(errors[:5])))
@@ -132,7 +135,9 @@ class DumpLoader:
 
     def _list_filled_tables(self, database: str) -> list[str]:
         """Connect as the application, because even the planning of a query can call the functions of a table's owner."""
-        return self._query(f"dbname={database} user={OWNER} options=''", "set search_path = pg_catalog", _LIST_TABLES + _HAS_ROWS)
+        return self._query(
+            f"dbname={database} user={self.primary.owner} options=''", "set search_path = pg_catalog", _LIST_TABLES + _HAS_ROWS
+        )
 
     def _swap(self) -> str:
         former = time.strftime(f"{_LIVE}_before_%Y%m%d_%H%M%S", time.gmtime())
@@ -148,7 +153,7 @@ class DumpLoader:
         return self._run("psql", "-X", "-qAt", "--set=ON_ERROR_STOP=1", f"--dbname={database}", *commands)
 
     def _run(self, *command: str) -> list[str]:
-        done = self.client.exec(f"statefulset/{self.server}", [*AS_SUPERUSER, *command], container=CONTAINER)
+        done = self.client.exec(self.primary.pod, [*AS_SUPERUSER, *command], container=CONTAINER)
         if done.code:
             raise refuse_dump(f"{self.server} has refused a statement", quote_output(done.stderr.decode(errors="replace")))
         return done.stdout.decode(errors="replace").splitlines()

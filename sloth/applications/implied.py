@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.applications.app import list_ports, list_public_ports
-from sloth.applications.application import has_own_database, is_application, name_database
+from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
 from sloth.applications.bucket import GARAGE, uses_garage
 from sloth.applications.domain import (
     ACME,
@@ -19,6 +19,7 @@ from sloth.applications.domain import (
     choose_issuer,
     list_domains,
 )
+from sloth.applications.postgres import OPERATOR, has_replicas
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, addon_of, read_template
 from sloth.catalogue.site_address import count_lasting_nodes
@@ -40,6 +41,11 @@ def needs_issuer(entry: AddonSpec) -> bool:
     return is_site(entry) and "tlsSecret" not in entry.values
 
 
+def needs_operator(entry: AddonSpec) -> bool:
+    """Return whether the entry has a database with `replicas`."""
+    return bool(entry.use) and entry.enabled and has_own_database(entry) and has_replicas(get_database_values(entry))
+
+
 def list_needed(entry: AddonSpec) -> list[str]:
     """Name the addons that an application needs, unless it names a class or an issuer of other software."""
     values = entry.values
@@ -52,7 +58,8 @@ def list_needed(entry: AddonSpec) -> list[str]:
 def with_needed_names(names: Sequence[str], spec: ClusterSpec) -> list[str]:
     """Return these names of addons, and those that their sites need."""
     named = [entry for entry in spec.addons if entry.name in names and is_application(entry)]
-    return list(dict.fromkeys([*names, *(name for entry in named for name in list_needed(entry))]))
+    operator = [OPERATOR for entry in spec.addons if entry.name in names and needs_operator(entry)]
+    return list(dict.fromkeys([*names, *operator, *(name for entry in named for name in list_needed(entry))]))
 
 
 def get_cert_manager_values(spec: ClusterSpec) -> Mapping[str, Any]:
@@ -66,6 +73,8 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
     for name in dict.fromkeys(name for entry in applications for name in list_needed(entry)):
         if not is_provided(CAPABILITIES[name], spec, spec.kubernetes.version):
             entries.setdefault(name, AddonSpec(name=name, is_implied=True))
+    if any(map(needs_operator, spec.addons)):
+        entries.setdefault(OPERATOR, AddonSpec(name=OPERATOR, is_implied=True))
     if TRAEFIK in entries and (ports := {port for entry in applications for port in list_public_ports(entry.values)}):
         values = entries[TRAEFIK].values
         entries[TRAEFIK] = replace(

@@ -27,6 +27,7 @@ from sloth.applications.pods import (
     list_running,
     replaces_pods,
 )
+from sloth.applications.postgres import CLUSTERS, is_replicated
 from sloth.catalogue.guard import list_losses
 from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.source import Object, Say
@@ -99,6 +100,16 @@ def _find_removed(change: Change) -> Iterator[AddonLoss]:
     if change.live and change.entry.kind == "Ingress":
         for address in sorted(list_addresses(change.live) - list_addresses(change.object or {})):
             yield _describe(change, f"https://{address} is no longer served")
+    elif change.entry.kind == "StatefulSet" and change.live and change.object:
+        if is_replicated(change.live) != is_replicated(change.object):
+            where = "its replicas" if is_replicated(change.object) else "a single server, and the replicas are then deleted"
+            text = f"the database {change.entry.name} is down while its data is copied to {where}"
+            yield _describe(change, f"{text}; the pods that use it restart, because its URL gets another user")
+    elif change.entry.kind == "StatefulSet" and change.action == "delete" and is_replicated(change.live or {}):
+        text = f"the database {change.entry.name} is no longer backed up; its servers keep running with their data"
+        yield _describe(
+            change, f"{text}. To delete them: sloth kube delete {CLUSTERS} {change.entry.name} -n {change.entry.namespace}"
+        )
     elif change.entry.kind == "StatefulSet" and change.action == "delete":
         yield _describe(change, f"the database server {change.entry.name} is deleted; its PVC is kept")
     elif change.entry.kind == "NetworkPolicy" and change.action == "delete":

@@ -1,4 +1,4 @@
-"""The objects of one PostgreSQL server, its password and extensions, and the guard of its major version.
+"""The objects of a PostgreSQL database, its password and extensions, and the guard of its major version.
 
 See addons/postgres/README.md.
 """
@@ -9,6 +9,7 @@ import copy
 import re
 import secrets
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.parts import render_part
@@ -18,6 +19,8 @@ from sloth.catalogue.placement import look_up
 from sloth.catalogue.render import CONFIG, KEEP
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
+from sloth.kube.workloads.quantity import quantity
+from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.program_output import quote_output
 
 if TYPE_CHECKING:
@@ -31,20 +34,67 @@ DEBIAN = "trixie"  # never change it for an existing major: another C library so
 _MAJOR_IN_TAG = re.compile(r"(?:(?:^|/)(?:postgres|postgis):|:(?:[^/]*-)?pg)([1-9][0-9])\b[^/]*$")
 OFFICIAL_IMAGE = "docker.io/library/postgres"
 OWNER = "postgres"  # the application's role. The data decides whether it is a superuser: see docs/decisions/0174-database-role.md
-# Prefixes of a command in the pod. As the owner, a statement fails instead of skipping the rows that a forced policy hides.
-AS_OWNER = ("env", f"PGUSER={OWNER}", "PGOPTIONS=-c row_security=off")
+REPLICATED_OWNER = "sloth_app"  # its name with `replicas`, because CloudNativePG needs `postgres` as a superuser
+OPERATOR = "cloudnative-pg"  # the addon
+OPERATOR_NAMESPACE = "cnpg-system"
+CLUSTERS = "clusters.postgresql.cnpg.io"
+_ROLE = "cnpg.io/instanceRole"
+# The prefix of a command in the pod of a server.
 AS_SUPERUSER = (
     "sh",
     "-c",
     '[ ! -e "$PGDATA/sloth-superuser" ] || read -r PGUSER <"$PGDATA/sloth-superuser"; '
     # Override the owner's settings for its database. A replica fires no event trigger, whose function the owner could edit.
-    'PGOPTIONS="-c search_path=pg_catalog -c role=none -c session_replication_role=replica" exec "$@"',
+    'PGOPTIONS="-c search_path=pg_catalog -c role=none -c session_replication_role=replica" PGDATABASE=app exec "$@"',
     "sh",
 )
 _EXTENSIONS = "extensions"  # key of the ConfigMap
 _OWN_EXTENSIONS = (
     "update pg_extension set extowner = datdba from pg_database where datname = current_database() and extname <> 'plpgsql'"
 )
+
+
+@dataclass(frozen=True)
+class Primary:
+    """The pod that takes the writes of a database, as `exec` names it, and the application's role in that pod."""
+
+    pod: str
+    owner: str = OWNER
+
+    @property
+    def as_owner(self) -> tuple[str, ...]:
+        """The prefix of a command. A statement then fails instead of skipping the rows that a forced policy hides."""
+        return ("env", f"PGUSER={self.owner}", "PGDATABASE=app", "PGOPTIONS=-c row_security=off")
+
+
+def find_primary(client: Client, name: str, namespace: str | None = None) -> Primary:
+    """Return the primary among the replicas of a database, or else its single server. Raises ApiError."""
+    pods = client.list("pods", namespace, labels=f"{COPY_OF}={name},{_ROLE}=primary")
+    return Primary(pods[0]["metadata"]["name"], REPLICATED_OWNER) if pods else Primary(f"statefulset/{name}")
+
+
+def is_database_object(item: Object) -> bool:
+    return bool(_read_label(item, DATABASE))
+
+
+def is_primary(pod: Object) -> bool:
+    return _read_label(pod, _ROLE) == "primary"
+
+
+def is_replicated(item: Object) -> bool:
+    """Return whether the StatefulSet, pod or PVC of a database belongs to one with `replicas`."""
+    return bool(_read_label(item, COPY_OF))
+
+
+def has_replicas(values: Mapping[str, Any]) -> bool:
+    return bool(values.get("replicas", 1) > 1)
+
+
+def write_url(role: str, password: str, name: str) -> str:
+    """Return the URL of a database, for its Secret."""
+    # The host has no namespace, so that an application that is restored into another one uses the database there.
+    # SQLAlchemy refuses the scheme `postgres`, and lib/pq insists on TLS unless it is told.
+    return f"postgresql://{role}:{password}@{name}:5432/app?sslmode=disable"
 
 
 def choose_image(values: Mapping[str, Any]) -> str:
@@ -73,11 +123,42 @@ def render_database(name: str, namespace: str, values: Mapping[str, Any], labels
     scripts = read_scripts()
     if values["extensions"]:
         scripts[_EXTENSIONS] = _write_extensions(values["extensions"])
-    objects = render_part(POSTGRES, "database", **values, name=name, major=major, labels=labels, scripts=scripts)
+    values |= {"name": name, "major": major, "scripts": scripts, "isReplicated": has_replicas(values)}
+    if values["isReplicated"]:
+        labels[COPY_OF] = name
+        objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_archiver(name))
+        # A replica that is away for longer than this must be copied again. Without a limit, the primary's disk would fill up.
+        kept_wal = f"{max(1024, int(quantity(values['size'])) >> 21)}MB"
+        objects += render_part(POSTGRES, "replicas", **values, majorNumber=int(major), keptWal=kept_wal)
+    else:
+        objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_single_server(name))
     for item in objects:
         metadata = item["metadata"]
-        metadata.update(name=name, namespace=namespace, labels={**labels, **metadata.get("labels", {})})
+        metadata.update(name=metadata.get("name", name), namespace=namespace, labels={**labels, **metadata.get("labels", {})})
     return objects
+
+
+def _describe_single_server(name: str) -> dict[str, Any]:
+    return {
+        "servers": {DATABASE: name},
+        "command": ["sh", "/etc/sloth/start", "--listen-addresses=*"],
+        "host": "/var/run/postgresql",
+        # The port opens after the recovery, and the kernel answers however busy the server is.
+        "probe": {"tcpSocket": {"port": "postgres"}, "periodSeconds": 2, "timeoutSeconds": 10, "failureThreshold": 15},
+        "memory": "256Mi",
+    }
+
+
+def _describe_archiver(name: str) -> dict[str, Any]:
+    """With `replicas`, the StatefulSet hands its data to the operator, and then only receives the primary's WAL."""
+    is_receiving = {"command": ["test", "-e", "/var/run/postgresql/ready"]}
+    return {
+        "servers": {INSTANCE_OF: name, _ROLE: "primary"},
+        "command": ["sh", "/etc/sloth/replicated", "run"],
+        "host": f"{name}-rw",
+        "probe": {"exec": is_receiving, "periodSeconds": 5, "timeoutSeconds": 10, "failureThreshold": 3},
+        "memory": "64Mi",
+    }
 
 
 def _write_extensions(names: Sequence[str]) -> str:
@@ -100,14 +181,15 @@ def create_extensions(objects: Sequence[Object], client: Client) -> None:
         # The pod gets a changed ConfigMap up to a minute later, and the port opens before the server accepts sessions.
         script = 'for _ in $(seq 60); do pg_isready -q && break; sleep 1; done; psql -Xq --set=VERBOSITY=terse --command="$1"'
         command = [*AS_SUPERUSER, "sh", "-c", script, "sh", item["data"][_EXTENSIONS]]
-        done = client.exec(f"statefulset/{name}", command, namespace, container=CONTAINER)
+        pod = find_primary(client, name, namespace).pod if is_replicated(item) else f"statefulset/{name}"
+        done = client.exec(pod, command, namespace, container=CONTAINER)
         if done.code:
             query = "select name from pg_available_extensions order by 1"
             raise KubernetesError(
                 "addons/postgres-extension",
                 f"the database {namespace}/{name} cannot create its extensions",
                 detail=quote_output(done.stderr.decode(errors="replace")),
-                hint=f"sloth kube exec -n {namespace} statefulset/{name} -- psql -Atc '{query}'",
+                hint=f"sloth kube exec -n {namespace} {pod} -- psql -Atc '{query}'",
             )
 
 
@@ -123,7 +205,7 @@ def without_restarts(objects: Sequence[Object], live: Object | None) -> list[Obj
     if digest := live["spec"]["template"]["metadata"].get("annotations", {}).get(CONFIG):
         server["spec"]["template"]["metadata"].setdefault("annotations", {})[CONFIG] = digest
     user = {"name": "PGUSER", "value": OWNER}
-    if user in get_container(live, CONTAINER).get("env", ()):
+    if user in get_container(live, CONTAINER).get("env", ()) and not is_replicated(server):
         container = get_container(server, CONTAINER)
         container["env"] = [user if each["name"] == "PGUSER" else each for each in container["env"]]
     return kept
@@ -142,15 +224,13 @@ def lacks_password(name: str, namespace: str, client: Client) -> bool:
     return secret is None
 
 
-def create_password(name: str, namespace: str, client: Client, labels: Mapping[str, str]) -> None:
+def create_password(name: str, namespace: str, client: Client, labels: Mapping[str, str], role: str = OWNER) -> None:
     """Create the database's Secret, unless it has one. Raises ApiError, KubernetesError."""
     from sloth.kube import ApiError
 
     password = secrets.token_hex(24)
-    # The host has no namespace, so that an application that is restored into another one uses the database there.
-    # SQLAlchemy refuses the scheme `postgres`, and lib/pq insists on TLS unless it is told.
-    url = f"postgresql://{OWNER}:{password}@{name}:5432/app?sslmode=disable"
-    data = {"url": url, "host": name, "port": "5432", "name": "app", "user": OWNER, "password": password}
+    url = write_url(role, password, name)
+    data = {"url": url, "host": name, "port": "5432", "name": "app", "user": role, "password": password}
     metadata = {"name": name, "namespace": namespace, "labels": {**labels, DATABASE: name}, "annotations": {KEEP: "true"}}
     try:
         client.create({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}, namespace)

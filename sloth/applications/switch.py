@@ -32,7 +32,8 @@ from sloth.applications.marker import (
 from sloth.applications.migration import Migrator
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_own
 from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
-from sloth.applications.postgres import create_extensions
+from sloth.applications.postgres import create_extensions, find_server, is_database_object
+from sloth.applications.replicas import Replicas
 from sloth.applications.rollout import await_rollouts
 from sloth.applications.stopping import pause_jobs, resume_jobs, stop_pods
 from sloth.catalogue.folder import name_image_version
@@ -159,10 +160,13 @@ class Switch:
         """Stop if the volume is unshared, migrate, start the site, and then the workers and jobs."""
         end_snapshot()
         app, client, objects = self._app, self._client, version.objects
-        servers = [item for item in objects if item["kind"] == "StatefulSet"]
-        databases = {name_of(item) for item in servers}
-        data = [item for item in objects if item["kind"] in _FIRST_KINDS or name_of(item) in databases]
-        self._roll_out(version, data)
+        server = find_server(objects)
+        data = [item for item in objects if item["kind"] in _FIRST_KINDS or (server and is_database_object(item))]
+        if server:
+            replicas = Replicas(client, app.namespace, name_of(server), self._say, app.step_seconds)
+            replicas.deploy(server, partial(self._apply, version, data), partial(self._await, [name_of(server)]))
+        else:
+            self._roll_out(version, data)
         if not is_going_back:
             create_extensions(data, client)
         is_alone = is_exclusive(objects)
@@ -189,17 +193,20 @@ class Switch:
                     f"and scheduled jobs may be paused ({error.summary}): run the same command again"
                 )
 
+    def _apply(self, version: Version, objects: Sequence[Object]) -> None:
+        update_journal(self._app, self._client)  # stops here if another deploy has taken the lock
+        version.apply_some(objects)
+
     def _roll_out(self, version: Version, objects: Sequence[Object]) -> None:
         if not objects:
             return
-        update_journal(self._app, self._client)  # stops here if another deploy has taken the lock
-        version.apply_some(objects)
+        self._apply(version, objects)
         if is_exclusive(objects):  # if `ignore` lists the replica count, applying does not undo `stop_pods`
             wanted = {name_of(item): item["spec"].get("replicas", 1) for item in objects}
             for item in list_own(self._app, self._client, "deployments"):
                 if not item["spec"]["replicas"] and (count := wanted.get(name_of(item))):
                     self._client.patch("deployments", name_of(item), {"spec": {"replicas": count}}, self._app.namespace)
-        self._await([name_of(item) for item in objects if item["kind"] in ("Deployment", "StatefulSet")])
+        self._await([name_of(item) for item in objects if item["kind"] == "Deployment"])
 
     def _await(self, names: Sequence[str]) -> None:
         if not names:

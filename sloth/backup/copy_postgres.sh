@@ -59,6 +59,8 @@ offer() {
 }
 
 create() {
+  # With `replicas`, PGHOST is the primary. Until that has the volume's data, neither of them is the database.
+  case $PGHOST in /*) ;; *) [ -d "$volume/replicated" ] || { echo 'the operator is still copying the database' >&2; exit 1; } ;; esac
   delete_abandoned
   for _ in $(seq 60); do # the server may be starting
     if pg_isready -q; then break; fi

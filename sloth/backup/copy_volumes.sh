@@ -204,6 +204,8 @@ copy_volume() {
   # A database does not wait for the upload, so it needs no packed copy on its node.
   if [ -n "$database" ] && [ "$method" = command ]; then
     store_copy wal "base $token"
+  elif [ "$(get "$group" .hook.replicated)" = true ]; then
+    note missing "$id" 'its pod is not running, and its volume does not have the data of the replicas'
   elif [ -z "$token" ] || [ -n "$database" ] || ! stage_copy; then
     store_copy volume "$name.$order"
   fi

@@ -21,11 +21,16 @@ $settings[0] as $wanted
         labels: ({"kubernetes.io/hostname": .metadata.name} + .metadata.labels + {"metadata.name": .metadata.name}) }
   ] as $nodes
 | [ .items[] | select(.kind == "PersistentVolumeClaim") | .metadata
-    | select(any(.ownerReferences[]?; .kind == "Pod" and .controller) or .labels["sloth.dev/scratch"] != null)
+    | select(any(.ownerReferences[]?; .kind == "Pod" and .controller) or .labels["sloth.dev/scratch"] != null
+        # A database with `replicas` is backed up once, under the claim of its StatefulSet.
+        or (.labels["sloth.dev/copy-of"] != null and .labels["cnpg.io/cluster"] != null))
     | "\(.namespace)/\(.name)"
   ] as $ephemeral
 | ([ .items[] | select(.kind == "PersistentVolumeClaim") | .metadata
      | {key: "\(.namespace)/\(.name)", value: .labels["sloth.dev/backup"]} ] | from_entries) as $labelled
+| [ .items[] | select(.kind == "PersistentVolumeClaim") | .metadata | select(.labels["sloth.dev/copy-of"] != null)
+    | "\(.namespace)/\(.name)"
+  ] as $replicated
 | [ .items[] | select(.kind == "PersistentVolume")
     | . as $volume
     | (.spec.claimRef != null and (.status.phase | IN("Released", "Failed") | not)) as $bound
@@ -58,7 +63,9 @@ $settings[0] as $wanted
         else null end)
     | .claim as $claim
     | .hook = (
-        if $labelled[.id] == "postgres"
+        if $labelled[.id] == "postgres" and ($claim | IN($replicated[]))
+        then $wanted.postgres_hook + {database: ($claim | split("/")[1]), replicated: true}
+        elif $labelled[.id] == "postgres"
         then [$wanted.hooks[] | select(any(.databases[]; . == $claim))][0] // $wanted.postgres_hook + {database: ($claim | split("/")[1])}
         else [$wanted.hooks[] | .claims as $patterns | select($bound and ($claim | matches($patterns)))][0] end)
   ] as $volumes

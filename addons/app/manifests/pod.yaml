@@ -9,6 +9,12 @@ spec:
   imagePullSecrets: {sloth.dev/if: "${values.pullSecret}", value: [{name: "${values.pullSecret}"}]}
   securityContext:
     seccompProfile: {type: RuntimeDefault}
+    sysctls:  # else a query that the failed primary has received waits for two hours
+      sloth.dev/if: ${values.failsOver}
+      value:
+        - {name: net.ipv4.tcp_keepalive_time, value: "10"}
+        - {name: net.ipv4.tcp_keepalive_intvl, value: "5"}
+        - {name: net.ipv4.tcp_keepalive_probes, value: "4"}
     fsGroup:  # a cloud's new disk belongs to root
       sloth.dev/if: ${values.hasVolume}
       value: ${values.group}

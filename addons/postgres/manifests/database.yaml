@@ -21,7 +21,7 @@ apiVersion: v1
 kind: Service
 metadata: {}
 spec:
-  selector: {sloth.dev/postgres: "${values.name}"}
+  selector: ${values.servers}
   ports:
     - {name: postgres, port: 5432}
 ---
@@ -52,26 +52,23 @@ spec:
       containers:
         - name: postgres
           image: ${values.image}
-          command: [sh, /etc/sloth/start, "--listen-addresses=*"]
+          command: ${values.command}
           env:
             - {name: PGDATA, value: "/var/lib/postgresql/${values.major}/docker"}
-            - {name: PGHOST, value: /var/run/postgresql}
+            - {name: PGHOST, value: "${values.host}"}
             - {name: PGUSER, value: sloth_admin}
             - {name: PGDATABASE, value: app}
             - {name: SLOTH_WAL, value: /etc/sloth/wal}
             - name: POSTGRES_PASSWORD
               valueFrom:
                 secretKeyRef: {name: "${values.name}", key: password}
+            - sloth.dev/if: ${values.isReplicated}
+              value: {name: PGPASSWORD, valueFrom: {secretKeyRef: {name: "${values.name}-admin", key: password}}}
           ports:
             - {name: postgres, containerPort: 5432}
-          # The port opens after the recovery, and the kernel answers however busy the server is.
-          readinessProbe:
-            tcpSocket: {port: postgres}
-            periodSeconds: 2
-            timeoutSeconds: 10
-            failureThreshold: 15
+          readinessProbe: ${values.probe}
           resources:
-            requests: {cpu: 50m, memory: 256Mi}
+            requests: {cpu: 50m, memory: "${values.memory}"}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -24,6 +24,15 @@ rm -rf "$PGDATA/postmaster.pid" "$PGHOST"/.s.PGSQL.*
 rm -rf "$volume"/.sloth-backup-[0-9a-f]* # of backups that lost their pod
 escaped=$(printf %s "$POSTGRES_PASSWORD" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g')
 unset POSTGRES_PASSWORD
+[ ! -d "$volume/replicated" ] || die "CloudNativePG has the data of this database: apply the spec with \`replicas: 3\` first"
+[ -n "${SLOTH_SEED-}" ] || rm -f "$volume/.sloth-seed" # a copy of the seed would lack the writes that follow
+
+# Data that comes from CloudNativePG has the operator's settings. replicated.sh has saved those of a single server.
+for data in "$PGDATA" "$home/restoring"; do
+  [ -e "$data/custom.conf" ] && [ -d "$data/sloth-single" ] || continue
+  chmod u+w "$data"/*.conf && cp "$data"/sloth-single/*.conf "$data" && sync "$data"/*.conf
+  rm -f "$data/override.conf" "$data/custom.conf"
+done
 
 if [ -d "$replay" ]; then
   rm -rf "$spool" # the restored database must not add to the WAL archive of another history
@@ -64,6 +73,11 @@ else
   set -- "$@" --archive-mode=on --archive-command="sh $SLOTH_WAL archive %p"
 fi
 {
+  # Undoes what replicated.sh has done to the roles and databases. A replay may have brought that, so no file can tell.
+  echo "do \$\$ begin if exists (select from pg_roles where rolname = 'sloth_app' and rolcanlogin) then" \
+    "if 'postgres'::regrole::oid = 10 then alter role sloth_app nologin password null; else" \
+    "alter role postgres nologin; alter role postgres rename to sloth_operator; alter role sloth_app rename to postgres; end if;" \
+    "alter role sloth_admin password null; update pg_database set datallowconn = true where not datistemplate; end if; end \$\$"
   printf "alter role postgres password E'%s'\n" "$escaped"
   # Restored data may lack the role as which the programs in this pod connect. Without a password, it opens only the local socket.
   echo "do 'begin if to_regrole(''$PGUSER'') is null then create role $PGUSER login superuser; end if; end'"

@@ -59,7 +59,13 @@ seal() {
   [ -e "$work/packed" ] && [ -e "$work/compressed" ] || exit 1
 }
 
-measure_database() { du -sk --exclude=pg_wal --exclude=pgsql_tmp "$top"/[1-9][0-9] 2>/dev/null | awk '{sum += $1} END {printf "%.0f", sum * 1024}'; }
+# The data of a database with `replicas` is elsewhere, so its pod writes the size into a name.
+measure_database() {
+  {
+    du -sk --exclude=pg_wal --exclude=pgsql_tmp "$top"/[1-9][0-9] 2>/dev/null
+    (enter replicated && list 'kib-[0-9]\{1,12\}' | cut -d- -f2)
+  } | awk '{sum += $1} END {printf "%.0f", sum * 1024}'
+}
 
 read_base() {
   size=$(measure_database)
@@ -81,8 +87,11 @@ next() {
   need=-
   [ ! -e lacks-base ] || need=new
   [ ! -e dropped ] || need=dropped
-  # The archiver may lag behind.
-  safe=$({ date +%s && find "$top"/*/docker/pg_wal/archive_status -name '*.ready' -printf '%Ts\n' 2>/dev/null; } | sort -n | head -n 1)
+  # The archiver may lag behind. With `replicas`, the time of the file `secured` says how far.
+  safe=$({
+    date +%s
+    find "$top"/*/docker/pg_wal/archive_status "$top/replicated" \( -name '*.ready' -o -name secured \) -printf '%Ts\n' 2>/dev/null
+  } | sort -n | head -n 1)
   find_log
   [ "$log" != - ] || { answer "- $need - - - -"; return; }
   if [ "$log" = "$1" ]; then

@@ -14,6 +14,7 @@ from sloth.applications.application import Application, list_applications
 from sloth.applications.journal import lock_application, read_journal
 from sloth.applications.losses import refuse_lossy_restart
 from sloth.applications.pods import CONTAINER
+from sloth.applications.postgres import find_primary
 from sloth.applications.switch import Switch
 from sloth.catalogue.folder import APP
 from sloth.catalogue.source import Object
@@ -66,7 +67,9 @@ def print_app_logs(options: Options, name: str, process: str, wanted: LogOptions
     app, _, target = find_app(options, [name], (), "logs", access)
     components = app.components
     if process == "db" and app.database:
-        return print_logs(target, Which(f"statefulset/{app.database}"), wanted)
+        with target.client() as client:
+            primary = find_primary(client, app.database)
+        return print_logs(target, Which(primary.pod), wanted)
     _require_process(app, process, [*components, *(["db"] if app.database else [])], "logs")
     labels = select_pods(app.name) | ({COMPONENT: components[process]} if process else {})
     selector = ",".join(f"{key}={value}" for key, value in labels.items())

@@ -13,7 +13,7 @@ from itertools import chain
 from sloth.applications.application import Application
 from sloth.applications.commands import spell_for_run
 from sloth.applications.dump import DumpLoader, detect_format, refuse_dump
-from sloth.applications.postgres import AS_OWNER, CONTAINER
+from sloth.applications.postgres import CONTAINER, Primary, find_primary
 from sloth.cli.app.namespaced import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, run_attached
 from sloth.cli.kube.target import KubeTarget
@@ -34,17 +34,18 @@ def open_database(
     database = app.database
     if not database:
         raise UsageError("addons/not-installed", f"{app.name} has no `database`", hint="sloth addons show app")
-    pod = f"statefulset/{database}"
+    with target.client() as client:
+        primary = find_primary(client, database)
     if arguments or not sys.stdin or sys.stdin.isatty():
-        return run_attached(target, pod, CONTAINER, [*AS_OWNER, "psql", *arguments])
+        return run_attached(target, primary.pod, CONTAINER, [*primary.as_owner, "psql", *arguments])
     blocks = _read_stdin()
     head = next(blocks, b"")
     if not head.strip():
         raise refuse_dump("stdin is empty", "The command that writes it may have failed.")
     if kind := detect_format(head):
-        return _load(app, target, kind, chain([head], blocks), yes=yes)
-    command = [*AS_OWNER, "psql", "--set=ON_ERROR_STOP=1", "--file=-"]
-    with target.client() as client, client.start(pod, command, container=CONTAINER, stdin=True) as process:
+        return _load(app, target, primary, kind, chain([head], blocks), yes=yes)
+    command = [*primary.as_owner, "psql", "--set=ON_ERROR_STOP=1", "--file=-"]
+    with target.client() as client, client.start(primary.pod, command, container=CONTAINER, stdin=True) as process:
         for piece in process.feed(chain([head], blocks)):
             stream = sys.stdout if piece.channel == 1 else sys.stderr
             stream.buffer.write(piece.data)
@@ -64,11 +65,11 @@ def _read_stdin() -> Iterator[bytes]:
         raise refuse_dump("stdin cannot be read to its end", str(error)) from error
 
 
-def _load(app: Application, target: KubeTarget, kind: str, blocks: Iterator[bytes], *, yes: bool) -> Outcome:
+def _load(app: Application, target: KubeTarget, primary: Primary, kind: str, blocks: Iterator[bytes], *, yes: bool) -> Outcome:
     database = app.database
     target.say(f"loading the dump beside the database of {database}, which it then replaces")
     with target.client() as client:
-        former = DumpLoader(client, database).replace_database(kind, blocks, drops_tables=yes)
+        former = DumpLoader(client, database, primary).replace_database(kind, blocks, drops_tables=yes)
     drop = f"sloth app psql {app.name} -- -c 'drop database {former}'"
     lines = [f"{database} has the dump's data", f"Its former data is kept in the database {former}. To delete that: {drop}"]
     if app.migrate:

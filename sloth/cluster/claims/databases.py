@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.applications.postgres import DATABASE, read_scripts
+from sloth.applications.postgres import DATABASE, is_replicated, read_scripts
+from sloth.applications.replicas import Replicas
 from sloth.applications.rollout import Problem, examine_pod, read_log
 from sloth.backup.formats import are_database_scripts_outdated
 from sloth.backup.wal.moment import parse_moment, write_moment
@@ -36,16 +37,20 @@ Say = Callable[[str], None]
 _MAX_SILENCE = 900.0  # seconds without progress; the pod itself waits up to ten minutes for a WAL batch
 _MAX_STUCK = 180.0  # seconds in a state such as ImagePullBackOff
 _MAX_RESTARTS = 2
+_COPY_SECONDS = 4 * 3600.0  # for the operator to copy a restored database; a pod that fails ends the wait earlier
 _PROGRESS = re.compile(r"sloth: (replaying WAL batch \d+ of \d+)")
 _ENDED_EARLY = re.compile(r"sloth: the WAL is damaged or incomplete; (?:restore with --at (\d{4}-\d\d-\d\dT[\d:.]{15}Z))?")
 
 
-def finish_databases(context: RunContext, results: Sequence[ClaimResult], *, waits: bool = True) -> list[SlothError]:
-    """Complete the restore of the databases among these results and, with `waits`, wait until they accept connections.
+def finish_databases(
+    context: RunContext, results: Sequence[ClaimResult], *, is_drill: bool = False, overwrites: bool = False
+) -> list[SlothError]:
+    """Complete the restore of the databases among these results, and wait until they accept connections.
 
-    Errors are returned instead of raised. Raises Interrupted.
+    A drill does not wait, and runs each database on one server. With `overwrites`, a restore into the empty PVC of a database
+    with replicas replaces those even if they work. Errors are returned instead of raised. Raises Interrupted.
     """
-    phase = _FinishDatabases([result for result in results if result.is_database and result.is_restored], waits)
+    phase = _FinishDatabases([result for result in results if result.is_database and result.is_restored], is_drill, overwrites)
     if not phase.databases:
         return []
     try:
@@ -65,7 +70,8 @@ def finish_databases(context: RunContext, results: Sequence[ClaimResult], *, wai
 @dataclass
 class _FinishDatabases:
     databases: Sequence[ClaimResult]
-    waits: bool
+    is_drill: bool
+    overwrites: bool
     awaited: str = ""
     errors: list[SlothError] = field(default_factory=list)
     title: str = "Start databases"
@@ -79,12 +85,44 @@ class _FinishDatabases:
         for result in self.databases:
             if result.has_wal:
                 yield api_order(f"check the scripts of database {result.claim}", None, cluster, partial(_update_scripts, result))
-        for result in self.databases if self.waits else ():
+        for result in self.databases:
+            if self.is_drill:
+                yield api_order(f"run database {result.claim} on one server", None, cluster, partial(_serve_alone, result))
+                continue
             self.awaited = result.claim
-            wait = partial(_await_database, result)
-            if error := (yield api_order(f"wait for database {result.claim}", None, cluster, wait, changes=False)):
+            if error := (
+                yield api_order(f"wait for database {result.claim}", None, cluster, partial(self._start, result), changes=False)
+            ):
                 self.errors.append(error)
         return cluster
+
+    def _start(self, result: ClaimResult, client: Client, say: Say) -> SlothError | None:
+        replicas = _find_replicas(result, client, say)
+        if replicas is None:
+            return _await_database(result, client, say)
+        self.awaited = ""  # without sloth, the replicas would keep their former data
+        if error := _await_database(result, client, say, is_started=lambda: bool(replicas.read_state())):
+            return error
+        try:
+            replicas.finish_restore(overwrites=self.overwrites or result.action == "replaced")
+        except KubernetesError as failure:
+            return failure
+        return None
+
+
+def _find_replicas(result: ClaimResult, client: Client, say: Say) -> Replicas | None:
+    server = _look_up_own(client, "statefulsets", result.claim)
+    if not (server and is_replicated(dict(server)) and server["spec"].get("replicas")):
+        return None
+    namespace, _, name = result.claim.partition("/")
+    return Replicas(client, namespace, name, say, stretched(_COPY_SECONDS))
+
+
+def _serve_alone(result: ClaimResult, client: Client, say: Say) -> bool:
+    """The one node of a drill cannot run replicas."""
+    if replicas := _find_replicas(result, client, say):
+        replicas.serve_alone()
+    return bool(replicas)
 
 
 def _look_up_own(client: Client, kind: str, claim: str) -> Object | None:
@@ -108,7 +146,9 @@ def _update_scripts(result: ClaimResult, client: Client, say: Say) -> bool:
     return True
 
 
-def _await_database(result: ClaimResult, client: Client, say: Say) -> KubernetesError | None:
+def _await_database(
+    result: ClaimResult, client: Client, say: Say, is_started: Callable[[], bool] | None = None
+) -> KubernetesError | None:
     """Wait until the database accepts connections, for as long as it makes progress. Return an error if it crashes or stalls."""
     claim = result.claim
     namespace, _, name = claim.partition("/")
@@ -124,7 +164,11 @@ def _await_database(result: ClaimResult, client: Client, say: Say) -> Kubernetes
     shown = last_replayed = ""
     while True:
         (pod,) = client.look_up([(client.resource("pods"), namespace, f"{name}-0")])
-        if pod and health(pod).word == "Current" and _accepts_connections(client, namespace, name):
+        if (
+            is_started()
+            if is_started
+            else pod and health(pod).word == "Current" and _accepts_connections(client, namespace, name)
+        ):
             return None
         problem = examine_pod(name, pod) if pod else Problem(name, "its pod does not exist")
         lines = read_log(client, namespace, problem.pod, "") if pod else []

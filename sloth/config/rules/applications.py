@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from itertools import permutations
 
 from sloth.applications.app import MAX_NAME, list_public_ports, render_entry
-from sloth.applications.application import has_own_database, list_workers, name_database
+from sloth.applications.application import get_database_values, has_own_database, list_workers, name_database
 from sloth.applications.domain import (
     ACME,
     CERT_MANAGER,
@@ -22,10 +22,12 @@ from sloth.applications.domain import (
     name_issued_secret,
 )
 from sloth.applications.folders import is_shared, list_folders
-from sloth.applications.implied import get_cert_manager_values, is_site, with_site_addons
+from sloth.applications.implied import get_cert_manager_values, is_site, needs_operator, with_site_addons
+from sloth.applications.postgres import MAJOR, render_database
 from sloth.applications.texts import list_text_errors
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, POSTGRES, addon_of
+from sloth.catalogue.site_address import count_lasting_nodes
 from sloth.config.problem import Finding
 from sloth.config.rules.app_bucket import check_bucket
 from sloth.config.rules.app_values import Problem, check_app_values
@@ -37,6 +39,8 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 
 # A host port would take them from SSH, Traefik, the copies of volumes, Kubernetes and RKE2's supervisor.
 _NODE_PORTS = {22, 80, 443, 659, 2379, 2380, 2381, 6443, 6444, 8080, 9345, *range(10248, 10260)}
+_OLDEST_REPLICATED = 15
+_MAX_CLUSTER_NAME = 50
 
 
 class _Others:
@@ -79,6 +83,8 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
     for index, entry in enumerate(spec.addons):
         if not (entry.use and entry.enabled):
             continue
+        if needs_operator(entry):
+            yield from _check_replicas(context, index, entry)
         if entry.use != APP:
             others.add(entry)
             continue
@@ -104,6 +110,27 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
         for place, error in list_text_errors(entry, None).items():
             rule = "a text means what it means in Docker Compose"
             yield context.find(error.code, (*path, *place), error.summary, error.hint, rule=rule, depends=(path,))
+
+
+def _check_replicas(context: RuleContext, index: int, entry: AddonSpec) -> Iterator[Finding]:
+    """Find a database whose replicas the operator could never start."""
+    values, name, nodes = get_database_values(entry), name_database(entry), count_lasting_nodes(context.spec)
+    major = render_database(name, entry.namespace, values, {})[0]["metadata"]["labels"][MAJOR]
+    problems = []
+    if nodes < values["replicas"]:
+        problems.append(
+            (f"needs {values['replicas']} nodes that accept pods, but the spec has {nodes}", "add nodes, or remove `replicas`")
+        )
+    if int(major) < _OLDEST_REPLICATED:
+        problems.append((f"needs PostgreSQL {_OLDEST_REPLICATED} or newer", "move the data to a newer `version` first"))
+    if len(name) > _MAX_CLUSTER_NAME:
+        problems.append((f"needs a name of at most {_MAX_CLUSTER_NAME} characters", "shorten the entry's name"))
+    path = ("spec", "addons", index, "values", *(() if entry.use == POSTGRES else ("database",)), "replicas")
+    for summary, hint in problems:
+        rule = "CloudNativePG runs each replica on another node"
+        yield context.find(
+            "config/addon-requires", path, f"with `replicas`, {name} {summary}", hint, rule=rule, depends=(("spec", "pools"),)
+        )
 
 
 def check_object_names(context: RuleContext) -> Iterator[Finding]:

@@ -12,6 +12,7 @@ from sloth.catalogue.ingress import find_address_node
 from sloth.contracts.distribution import Distribution
 from sloth.model.autoscaling import KEPT, SCALE_DOWN_DISABLED
 from sloth.model.cluster import Cluster
+from sloth.model.copies import COPY_OF
 from sloth.model.phase import PhaseRun
 from sloth.operations.autoscaler.phase_look import autoscaled_nodes
 from sloth.phases.protection import list_protected
@@ -47,7 +48,7 @@ class AnnotateKeptNodes:
 
 def annotate_nodes(reasons: Mapping[str, str], client: Client, _say: object = None) -> bool:
     """Update the annotations, and return whether any changed. `reasons` has each autoscaled node, with "" if none is known."""
-    pods = client.list("pods", "*", labels=DATABASE, fields="status.phase=Running")
+    pods = [pod for label in (DATABASE, COPY_OF) for pod in client.list("pods", "*", labels=label, fields="status.phase=Running")]
     databases = {pod["spec"].get("nodeName") for pod in pods}
     has_changed = False
     for node in client.list("nodes"):

@@ -130,8 +130,9 @@ def _check_template_values(values: dict[str, Any]) -> None:
     """Raise ValueError for the first value that the template `app` refuses."""
     if not (given := {name: value for name, value in values.items() if value}):
         return
-    if isinstance(given.get("database"), dict) and "allowFrom" in given["database"]:
-        raise ValueError("database.allowFrom: only the entries of a cluster's spec have this value")
+    for value in ("allowFrom", "replicas"):
+        if isinstance(given.get("database"), dict) and value in given["database"]:
+            raise ValueError(f"database.{value}: only the entries of a cluster's spec have this value")
     for fault in faults(values_schema(APP), given):
         why = f"expected {fault.rule}" if fault.rule else fault.message
         raise ValueError(f"{'.'.join(map(str, fault.path))}: {why}")

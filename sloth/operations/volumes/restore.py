@@ -47,7 +47,7 @@ def restore_volumes(
         confirm(options.user, _build_question(plan))
         end_dry_run(options)
         results = restore_claims(context, copies, wanted)
-        errors = [*(result.error for result in results if result.error), *finish_databases(context, results)]
+        errors = [*(result.error for result in results if result.error), *finish_databases(context, results, overwrites=True)]
         raise_all("PVCs cannot be restored", errors)
         lines, errors = resume_clients(context, results)
     # Until the next backup, the newest one has the data that was just set aside, or the former volume.

@@ -9,11 +9,12 @@ from contextlib import ExitStack
 import pytest
 
 from sloth.applications.dump import DumpLoader, detect_format
-from sloth.applications.postgres import AS_OWNER, AS_SUPERUSER, create_extensions, render_database
+from sloth.applications.postgres import AS_SUPERUSER, Primary, create_extensions, render_database
 from sloth.errors import KubernetesError, UsageError
 from tests.cli.backups.test_postgres import COPY, list_copies, read_base
 from tests.postgres_server import Postgres, show_released
 
+AS_OWNER = Primary("db-0").as_owner
 COVERS = ("sloth/applications/postgres.py", "sloth/applications/dump.py", "addons/postgres", "sloth/backup/copy_postgres.sh")
 TENANTS = """
 create table notes (id serial primary key, tenant text); insert into notes (tenant) values ('a'), ('b'), ('b');
@@ -75,7 +76,7 @@ def server(tmp_path_factory):
 
 
 def load(server, dump):
-    former = DumpLoader(server, "db").replace_database(detect_format(dump), iter([dump]), drops_tables=False)
+    former = DumpLoader(server, "db", Primary("db-0")).replace_database(detect_format(dump), iter([dump]), drops_tables=False)
     server.run(*AS_OWNER, "psql", "-c", f"drop database {former}")
 
 

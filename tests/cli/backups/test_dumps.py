@@ -10,6 +10,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.dump import DumpLoader, detect_format
+from sloth.applications.postgres import Primary
 from sloth.cli.app.psql import open_database
 from sloth.errors import UsageError
 from sloth.model.options import Options
@@ -55,7 +56,7 @@ def server(tmp_path_factory):
 @pytest.fixture
 def load(server):
     def load(dump, *, drops_tables=False):
-        loader = DumpLoader(server, "db")
+        loader = DumpLoader(server, "db", Primary("db-0"))
         return loader.replace_database(detect_format(dump), iter([dump]), drops_tables=drops_tables)
 
     server.run("psql", "postgres", "-c", "drop database app with (force)", "-c", "create database app")

@@ -77,6 +77,8 @@
   modules: [applications/database_clients]
 - reason: It writes only the Secret with the key of an application's bucket, and restarts that application.
   modules: [applications/garage]
+- reason: It deletes a database's replicas only when their data is elsewhere. See tests/kube/addons/test_replicas.py.
+  modules: [applications/replicas]
 - reason: It changes only a condition in the status of a site's failed Certificate.
   modules: [applications/issuance]
 - reason: It replaces a service project's signing key after a restore. See tests/micro/real/test_restored_keys.py.

@@ -54,7 +54,7 @@ def drill_copy(
             context.run([*connect, UseLocalFolders(mounted, result.node)], context.cluster(as_recorded=True))
         volumes.report(cluster, mounts=False)
         # The databases get their images below, and are then awaited like any other workload.
-        raise_all("databases cannot be prepared", finish_databases(context, volumes.results, waits=False))
+        raise_all("databases cannot be prepared", finish_databases(context, volumes.results, is_drill=True))
         result.restore_seconds = round(context.elapsed, 1)
         objects = f"{pluralize(manifest.keys, 'key')} of etcd, on Kubernetes {cluster.version}"
         result.others.append(Check("objects", "", "passed", objects))
