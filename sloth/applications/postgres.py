@@ -129,6 +129,7 @@ def render_database(name: str, namespace: str, values: Mapping[str, Any], labels
         objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_archiver(name))
         # A replica that is away for longer than this must be copied again. Without a limit, the primary's disk would fill up.
         kept_wal = f"{max(1024, int(quantity(values['size'])) >> 21)}MB"
+        values["hasStatistics"] = "pg_stat_statements" in values["extensions"]
         objects += render_part(POSTGRES, "replicas", **values, majorNumber=int(major), keptWal=kept_wal)
     else:
         objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_single_server(name))

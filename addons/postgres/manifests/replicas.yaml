@@ -67,6 +67,8 @@ spec:
       max_worker_processes: "8"
       max_parallel_workers: "8"
       wal_sender_timeout: 15s
+      # Without a setting of this extension, each new primary drops the extension.
+      pg_stat_statements.track: {sloth.dev/if: "${values.hasStatistics}", value: top}
     pg_hba:
       - host replication sloth_admin all scram-sha-256
     pg_ident:

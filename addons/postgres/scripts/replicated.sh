@@ -26,8 +26,12 @@ is_running() { [ -n "$child" ] && [ -d "/proc/$child" ] && ! grep -q '^State:.Z'
 stop_child() { ! is_running || { kill "$child" && wait "$child"; } || true; child=''; }
 locked() { (flock 8 && "$@") 8>>"$volume/.move-lock"; }
 
-# Both read their statements from stdin, which keeps passwords out of the list of processes.
-quietly() { psql -XqAt -v ON_ERROR_STOP=1 -v VERBOSITY=terse -c 'set log_statement = none; set log_min_error_statement = panic' -f - "$@"; }
+# Reads its statements from stdin, which keeps passwords out of the list of processes. No setting makes the server log them.
+quietly() {
+  psql -XqAt -v ON_ERROR_STOP=1 -v VERBOSITY=terse -c 'set log_statement = none; set log_min_error_statement = panic;
+    set log_min_duration_statement = -1; set log_min_duration_sample = -1; set log_transaction_sample_rate = 0;
+    set pg_stat_statements.track = none' -f - "$@"
+}
 ask_seed() { quietly -h "$SLOTH_SOCKETS"; }
 ask_primary() { quietly -d 'keepalives_idle=5 keepalives_interval=2 keepalives_count=3 tcp_user_timeout=10000'; }
 escape() { printf %s "$1" | od -An -v -tx1 | tr -d '\n' | sed 's/ /\\x/g'; }
@@ -82,6 +86,8 @@ start_seed() {
     pause 1
   done
   { echo 'begin;' && rename_roles && allow_connections false && echo 'commit;'; } | ask_seed
+  # The copies inherit the results of ALTER SYSTEM, which override the operator's settings. These would let a failover lose commits.
+  printf 'alter system reset %s;\n' synchronous_commit synchronous_standby_names fsync full_page_writes | ask_seed
   locked save_settings
   echo "host replication $PGUSER all scram-sha-256" >>"$rules"
   pg_ctl reload --silent

@@ -67,6 +67,17 @@ def test_data_and_permissions_go_to_the_replicas_and_back_twice(database, reques
         single.stop()
 
 
+def test_settings_of_the_single_server_neither_weaken_commits_nor_log_passwords(database):
+    single = database.single.start()
+    for setting in ("synchronous_commit = off", "log_min_duration_statement = 0"):
+        single.ask(f"alter system set {setting}")
+    single.stop()
+    replicate(database)
+    assert database.operator.ask("show synchronous_commit") == "on"
+    logs = "".join(path.read_text() for path in database.volume.parent.glob("*log"))
+    assert "statement: show synchronous_commit" in logs and "password E'" not in logs
+
+
 def test_copy_takes_no_write_until_the_seed_is_given_up_and_a_stale_copy_never_does(database):
     single, archiver, operator = database.single, database.archiver, database.operator
     archiver.start().await_state("single")

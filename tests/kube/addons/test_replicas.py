@@ -109,6 +109,12 @@ def test_nothing_changes_without_a_copy_of_the_data(database, fault):
     assert "apply" not in database.calls and database.find_uid() == database.uid
 
 
+@pytest.mark.parametrize("extensions", [[], ["pg_stat_statements"]])
+def test_operator_gets_the_setting_without_which_it_drops_a_listed_extension(extensions):
+    cluster = render_database("db", "shop", {"replicas": 3, "extensions": extensions}, {})[-1]
+    assert ("pg_stat_statements.track" in cluster["spec"]["postgresql"]["parameters"]) == bool(extensions)
+
+
 def test_replicas_are_rebuilt_only_from_a_volume_with_data(database):
     database.failing.add("renew")
     database.replicas.rebuild()
