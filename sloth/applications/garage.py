@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications.app import PART_OF, select_pods
 from sloth.applications.application import Application
 from sloth.applications.bucket import BUCKET_NAME, GARAGE, describe_bucket, name_key_secret, uses_garage
-from sloth.applications.network_policy import select_namespace
+from sloth.applications.network_policy import denies_egress, select_namespace
 from sloth.applications.pods import get_container, list_own
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import KEEP
@@ -138,7 +138,7 @@ def render_egress(entry: AddonSpec, client: Client) -> list[Object]:
     if not uses_garage(entry):
         return []
     (denial,) = client.look_up([(client.resource("networkpolicies"), entry.namespace, "default-deny")])
-    if not denial or denial["spec"].get("podSelector") or "Egress" not in denial["spec"].get("policyTypes", ()):
+    if not (denial and denies_egress(denial)):
         return []
     rule = {"to": [select_namespace(GARAGE, _PODS)], "ports": [{"port": _PORT, "protocol": "TCP"}]}
     spec = {"podSelector": {"matchLabels": select_pods(entry.name)}, "policyTypes": ["Egress"], "egress": [rule]}

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import DATABASE_URL, Application
 from sloth.applications.network_policy import is_own_policy, read_callers, with_callers
+from sloth.applications.postgres import find_server, is_database_object, is_replicated
 from sloth.catalogue.placement import identify, look_up
 from sloth.catalogue.source import Object
 from sloth.kube.secret_data import as_stored
@@ -45,6 +46,17 @@ def with_present_policies(objects: Sequence[Object], present: Sequence[Object]) 
     """Return an earlier revision with the NetworkPolicies of the present revision."""
     policies = {identify(item): item for item in present if item["kind"] == "NetworkPolicy"}
     return [*(item for item in objects if identify(item) not in policies), *policies.values()]
+
+
+def with_present_replicas(objects: Sequence[Object], present: Sequence[Object]) -> list[Object]:
+    """Return an earlier revision with the present revision's database, if the database has gained or lost its replicas.
+
+    The move would stop the database, and the present NetworkPolicy would not select the servers.
+    """
+    then, now = find_server(objects), find_server(present)
+    if not (then and now) or identify(then) != identify(now) or is_replicated(then) == is_replicated(now):
+        return list(objects)
+    return [*filter(is_database_object, present), *(item for item in objects if not is_database_object(item))]
 
 
 def with_present_callers(objects: Sequence[Object], client: Client) -> list[Object]:

@@ -55,6 +55,14 @@ def render_policy(
     return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": meta, "spec": spec}
 
 
+def denies_egress(policy: Object) -> bool:
+    """Return whether this is the policy with which a tenant's namespace blocks the connections of all its pods."""
+    spec = policy["spec"]
+    return (
+        policy["metadata"]["name"] == "default-deny" and not spec.get("podSelector") and "Egress" in spec.get("policyTypes", ())
+    )
+
+
 def is_own_policy(item: Object) -> bool:
     """Return whether the object is the policy of an isolated entry."""
     return item["kind"] == "NetworkPolicy" and ALLOW_WITH in (item["metadata"].get("annotations") or {})

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sloth.applications.database_clients import restart_clients
+from sloth.applications.network_policy import denies_egress
 from sloth.applications.postgres import (
     CLUSTERS,
     CONTAINER,
@@ -32,7 +33,7 @@ from sloth.kube import ApiError
 from sloth.kube.kstatus import conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import sleep
-from sloth.model.copies import INSTANCE_OF
+from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 from sloth.model.program_output import quote_output
@@ -70,6 +71,8 @@ class Replicas:
         secret = self._look_up("secrets")
         was_replicated = secret is not None and _read_key(secret, "user") == REPLICATED_OWNER
         if is_replicated(server):
+            if not was_replicated or self.find_cluster() is None:
+                self._require_api_access()
             self._replicate(secret, apply)
             return
         if was_replicated:
@@ -79,6 +82,18 @@ class Replicas:
         if was_replicated:
             self._delete_operator_objects()
         self._restart_clients(self._set_role(secret, OWNER))
+
+    def _require_api_access(self) -> None:
+        """Refuse before the database stops, if the servers could not reach the API server, as in a tenant's namespace."""
+        policies = self.client.list("networkpolicies", self.namespace)
+        allowed = [each["spec"].get("podSelector", {}).get("matchLabels") for each in policies if each["spec"].get("egress")]
+        if any(map(denies_egress, policies)) and {COPY_OF: self.name} not in allowed:
+            raise KubernetesError(
+                "addons/postgres-replicas",
+                f"the database {self.namespace}/{self.name} cannot get replicas: its namespace blocks the API server",
+                detail=f"Add a NetworkPolicy that selects the label {COPY_OF}={self.name}, and allows egress to the API server.",
+                hint="sloth kube get endpointslices kubernetes -n default",
+            )
 
     def _delete_operator_objects(self) -> None:
         if cluster := self.find_cluster():

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
 from sloth.applications.build import Build
-from sloth.applications.going_back import find_other_database, with_present_callers, with_present_policies, with_present_secrets
+from sloth.applications.going_back import (
+    find_other_database,
+    with_present_callers,
+    with_present_policies,
+    with_present_replicas,
+    with_present_secrets,
+)
 from sloth.applications.journal import lock_application, read_journal
 from sloth.applications.kept_secrets import list_replaced
 from sloth.applications.losses import list_deploy_losses, list_object_losses
@@ -175,7 +181,8 @@ class Revisions:
         """Return the objects that a rollback applies."""
         app = self._app
         objects = self.read(chosen_one(self.complete, self._set, target.number), read_deployed(target.build))
-        objects = with_present_policies(objects, self.read(self.complete[0]))
+        present = self.read(self.complete[0])
+        objects = with_present_policies(with_present_replicas(objects, present), present)
         data = find_marker_data(app.name, objects)
         # `sloth up` keeps a deployed image while the spec names this one.
         if entry.written_image and (configuration := read_configuration(data)):

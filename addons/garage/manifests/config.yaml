@@ -23,7 +23,7 @@ data:
     [s3_api]
     api_bind_addr = "0.0.0.0:3900"
     s3_region = "us-east-1"
-    [admin]  # only for /health: without a token, the admin API refuses every request
+    [admin]  # only for /health: without a token, the admin API offers nothing else but /metrics and /check
     api_bind_addr = "0.0.0.0:3903"
   start.sh: |
     # shellcheck shell=sh

@@ -7,13 +7,14 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
+from sloth.applications.going_back import with_present_replicas
 from sloth.applications.postgres import CLUSTERS, DATABASE, REPLICATED_OWNER, create_password, find_server, render_database
 from sloth.applications.replicas import Replicas
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.copies import COPY_OF
 
-COVERS = ("sloth/applications/replicas.py", "sloth/applications/credentials.py")
+COVERS = ("sloth/applications/replicas.py", "sloth/applications/credentials.py", "sloth/applications/going_back.py")
 pytestmark = pytest.mark.kube
 GROUP = "postgresql.cnpg.io"
 SINGLE = find_server(render_database("db", "", {}, {}))
@@ -113,6 +114,30 @@ def test_nothing_changes_without_a_copy_of_the_data(database, fault):
 def test_operator_gets_the_setting_without_which_it_drops_a_listed_extension(extensions):
     cluster = render_database("db", "shop", {"replicas": 3, "extensions": extensions}, {})[-1]
     assert ("pg_stat_statements.track" in cluster["spec"]["postgresql"]["parameters"]) == bool(extensions)
+
+
+@pytest.mark.parametrize(("then", "now"), [(1, 3), (3, 1), (3, 3)])
+def test_rollback_keeps_the_present_number_of_servers(then, now):
+    site = {"kind": "Deployment", "metadata": {"name": "shop"}}
+    earlier = render_database("db", "shop", {"replicas": then, "version": "18.1"}, {})
+    present = render_database("db", "shop", {"replicas": now, "version": "18.2"}, {})
+    assert with_present_replicas([*earlier, site], present) == [*(earlier if then == now else present), site]
+
+
+def test_database_is_not_stopped_for_servers_that_could_not_reach_the_api_server(database, monkeypatch):
+    client, namespace = database.client, database.namespace
+    server = client.get("statefulsets", "db", namespace)
+    client.delete(CLUSTERS, "db", namespace)
+    monkeypatch.setattr(Replicas, "_replicate", lambda *_: database.calls.append("replicate"))
+    denial = {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}
+    client.create({"metadata": {"name": "default-deny"}, "spec": denial}, namespace, kind="networkpolicies")
+    with pytest.raises(KubernetesError, match="blocks the API server"):
+        database.replicas.deploy(server, list, list)
+    assert not database.calls
+    allowance = {"podSelector": {"matchLabels": {COPY_OF: "db"}}, "egress": [{"ports": [{"port": 6443}]}]}
+    client.create({"metadata": {"name": "api"}, "spec": allowance}, namespace, kind="networkpolicies")
+    database.replicas.deploy(server, list, list)
+    assert database.calls == ["replicate"]
 
 
 def test_replicas_are_rebuilt_only_from_a_volume_with_data(database):
