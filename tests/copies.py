@@ -1,5 +1,7 @@
 """The objects of a replicated database as CloudNativePG 1.31 writes them, and those of a replicated StatefulSet."""
 
+from types import SimpleNamespace
+
 from sloth.model.copies import COPY_OF
 
 DATABASES = "postgresql.cnpg.io/v1/Cluster"
@@ -26,11 +28,17 @@ class Copies:
 
     def __init__(self, client, folder):
         self.client, self.folder = client, folder
+        self.streams = ["db-1", "db-2", "db-3"]  # the primary's answer, or None if it gives none
+        self.queries = []
+
+    def run_psql(self, _pod, command, *_, **__):
+        self.queries.append(command[-1])
+        return SimpleNamespace(code=int(self.streams is None), stdout="\n".join(self.streams or ()).encode())
 
     def add_database(self, nodes, spool_node):
         """`db-1` is the primary."""
         self.client.create(DEFINITION)
-        self._create("postgresql.cnpg.io/v1", "Cluster", "db", {"instances": 3})
+        self._create("postgresql.cnpg.io/v1", "Cluster", "db", {"instances": 3}, labels={"sloth.dev/postgres": "db"})
         self.set_primary("db-1")
         for number, node in enumerate(nodes, 1):
             self.add_instance(f"db-{number}", node)

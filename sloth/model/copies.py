@@ -29,15 +29,17 @@ class Group:
     name: str  # `namespace/name`
     wanted: int
     copies: Collection[str]
-    ready: Mapping[str, str]  # the node of each copy whose pod and node are Ready
+    ready: Mapping[str, str]  # the node of each copy whose pod and node are Ready, except replicas that do not stream
     in_use: Collection[str] = ()  # PVCs that may be empty without a loss, because they are new or their pod is Ready
     primary: str = ""  # of a database
     next_primary: str = ""  # differs from `primary` during a switchover or failover
     spool: str = ""  # a database's PVC for the WAL on its way to the backup location, which is not a copy
+    stale: Collection[str] = ()  # replicas that provably cannot catch up with the primary
+    is_confirmed: bool = True  # False if a Ready primary did not say which replicas stream
 
     @property
     def is_complete(self) -> bool:
-        return len(self.ready) >= self.wanted and self.primary == self.next_primary
+        return len(self.ready) >= self.wanted and self.primary == self.next_primary and self.is_confirmed
 
     def judge(self, claim: str, nodes: Collection[str]) -> Redundancy:
         """Say what the copies on other nodes are worth if this PVC is lost with its nodes."""
@@ -58,6 +60,8 @@ class Group:
         return left[0] if is_alone and lost and left[0] != self.primary else ""
 
     def __str__(self) -> str:
+        if not self.is_confirmed:
+            return f"the primary of {self.name} does not say which replicas follow it"
         if len(self.ready) >= self.wanted and not self.is_complete:
             return f"{self.name} is changing its primary"
         return f"{self.name} has {len(self.ready)} of {self.wanted} copies ready"

@@ -6,7 +6,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from sloth.errors import KubernetesError
+from sloth.applications.streaming import drop_lost_slot, find_idle_replicas
+from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import Client
 from sloth.kube.kstatus import conditions
 from sloth.kube.resource import Resource, key_of
@@ -61,7 +62,18 @@ def _read_group(client: Client, namespace: str, name: str, claims: Sequence[Obje
     primary, target = (f"{namespace}/{status.get(key, '')}" for key in ("currentPrimary", "targetPrimary"))
     # Until the operator has a primary, the only data is in the StatefulSet's volume.
     wanted = database["spec"]["instances"] if status.get("currentPrimary") else 0
-    return replace(group, wanted=wanted, primary=primary, next_primary=target)
+    group = replace(group, wanted=wanted, primary=primary, next_primary=target)
+    return _without_idle_replicas(client, group, database, all_pods) if primary in ready else group
+
+
+def _without_idle_replicas(client: Client, group: Group, database: Object, pods: Sequence[Object]) -> Group:
+    try:
+        found = find_idle_replicas(client, database, pods)
+    except (ConnectError, KubernetesError):  # any replica may be the only one with the last writes, so each stays needed
+        return replace(group, is_confirmed=False)
+    idle = {f"{database['metadata']['namespace']}/{name}": is_stale for name, is_stale in found.items()}
+    ready = {claim: node for claim, node in group.ready.items() if claim not in idle}
+    return replace(group, ready=ready, stale=[claim for claim, is_stale in idle.items() if is_stale])
 
 
 def _read_labels(item: Object) -> Mapping[str, str]:
@@ -134,13 +146,16 @@ def wait_for_rebuild(names: Collection[str], seconds: float, client: Client, say
     return list_incomplete(client)
 
 
-def drop_copies(volumes: Sequence[Volume], client: Client, say: Say) -> bool:
-    """Delete those of these volumes that are spare, with their PVCs and pods. Their disks must be gone. Raises SlothError."""
-    dropped = [volume for volume in volumes if _drop_copy(volume, client, say)]
+def drop_copies(volumes: Sequence[Volume], client: Client, say: Say, *, have_disks: bool = False) -> bool:
+    """Delete those of these volumes that are spare, with their PVCs and pods. Raises SlothError.
+
+    Their disks must be gone, except for stale replicas, which `have_disks`.
+    """
+    dropped = [volume for volume in volumes if _drop_copy(volume, client, say, has_disk=have_disks)]
     return bool(dropped)
 
 
-def _drop_copy(volume: Volume, client: Client, say: Say) -> bool:
+def _drop_copy(volume: Volume, client: Client, say: Say, *, has_disk: bool) -> bool:
     # The operator gives a new server the lowest free name, which must not be the name of the primary.
     def is_primary(group: Group) -> bool:
         return volume.claim in (group.primary, group.next_primary) and group.judge(volume.claim, volume.nodes) == "spare"
@@ -149,14 +164,20 @@ def _drop_copy(volume: Volume, client: Client, say: Say) -> bool:
         say(f"Warning: {volume.title} stays until another copy is the primary; afterwards: sloth recover")
         return False
     claim = find_bound_claim(client, volume)
-    if claim is None or with_redundancy(replace(volume, redundancy=""), read_groups(client)).redundancy != "spare":
+    group = next((each for each in read_groups(client) if volume.claim in (*each.copies, each.spool)), None)
+    if claim is None or group is None or with_redundancy(replace(volume, redundancy=""), [group]).redundancy != "spare":
         return False
-    _delete_copy(volume, dict(claim), client)
+    if has_disk and volume.claim not in group.stale:
+        return False
+    _delete_copy(volume, dict(claim), client, has_disk=has_disk)
+    if group.primary and volume.claim != group.spool:
+        namespace, _, primary = group.primary.partition("/")
+        drop_lost_slot(client, namespace, primary, claim["metadata"]["name"])
     return True
 
 
-def _delete_copy(volume: Volume, claim: Object, client: Client) -> None:
-    delete_claim(client, volume, claim["metadata"], volume.nodes)
+def _delete_copy(volume: Volume, claim: Object, client: Client, *, has_disk: bool) -> None:
+    delete_claim(client, volume, claim["metadata"], () if has_disk else volume.nodes)
     if SPOOL_OF in _read_labels(claim):  # no controller creates this PVC
         with ignoring(409):
             client.create(unbind(claim))
@@ -165,6 +186,8 @@ def _delete_copy(volume: Volume, claim: Object, client: Client) -> None:
         for meta in pending:
             with ignoring(404, 409):
                 client.delete("pods", meta["name"], meta["namespace"], uid=meta["uid"])
+    if has_disk:  # the provisioner deletes the files, and then the volume
+        return
     with ignoring(404):
         client.delete("persistentvolumes", volume.name)
 

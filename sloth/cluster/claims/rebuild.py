@@ -30,14 +30,17 @@ class Damage:
 
     group: Group
     lost: Sequence[Volume]
+    is_stale: bool = False  # these replicas have their disks, but cannot catch up
 
     @property
     def survivor(self) -> str:
         """The copy that can become the primary only with the user's consent, or ""."""
         lost = [volume.claim for volume in self.lost if volume.claim != self.group.spool]
-        return self.group.find_survivor(lost) if self.group.primary else ""
+        return self.group.find_survivor(lost) if self.group.primary and not self.is_stale else ""
 
     def __str__(self) -> str:
+        if self.is_stale:
+            return f"{', '.join(volume.title for volume in self.lost)} cannot catch up with the primary of {self.group.name}"
         if self.survivor:
             return f"{self.group.name} has lost all copies but {self.survivor}, which may lack the last acknowledged writes"
         return f"{self.group.name} has lost {', '.join(volume.title for volume in self.lost)}"
@@ -45,6 +48,7 @@ class Damage:
 
 @dataclass
 class _FindDamage:
+    with_stale: bool
     found: list[Damage] = field(default_factory=list)
     title: str = "Find lost copies"
 
@@ -65,6 +69,9 @@ class _FindDamage:
                 lost = [volume for volume in lost if volume.redundancy == "spare"]
             if lost:
                 self.found.append(Damage(group, lost))
+            stale = [x.volume for x in listing.views if x.state == "present" and x.volume.bound and x.volume.claim in group.stale]
+            if stale and self.with_stale:
+                self.found.append(Damage(group, stale, is_stale=True))
         return cluster
 
 
@@ -81,7 +88,8 @@ class _Rebuild:
                 yield Say(text=f"{damage}, and becomes the primary", warning=True)
                 promote = partial(promote_survivor, name, damage.lost)
                 yield api_order(f"promote {damage.survivor}", None, cluster, promote, awaits=True)
-            yield api_order(f"delete the lost copies of {name}", None, cluster, partial(drop_copies, damage.lost), awaits=True)
+            drop = partial(drop_copies, damage.lost, have_disks=damage.is_stale)
+            yield api_order(f"delete the lost copies of {name}", None, cluster, drop, awaits=True)
         names = {*self.begun, *(damage.group.name for damage in self.damages)}
         wait = partial(wait_for_rebuild, names, stretched(_REBUILD_SECONDS))
         for group in (yield api_order("wait for the copies", None, cluster, wait, changes=False)):
@@ -89,9 +97,9 @@ class _Rebuild:
         return cluster
 
 
-def find_damage(context: RunContext) -> list[Damage]:
+def find_damage(context: RunContext, *, with_stale: bool = False) -> list[Damage]:
     """List the groups that sloth can repair. If the cluster cannot tell, warn and return none. Raises Interrupted."""
-    search = _FindDamage()
+    search = _FindDamage(with_stale)
     try:
         context.attempt([*connect_phases(context.tools), search], context.cluster(as_recorded=True))
     except Interrupted:

@@ -12,7 +12,8 @@ from sloth.analytics.snapshot import Pod, Snapshot, build_snapshot
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
 from sloth.applications.folders import list_folders
-from sloth.applications.postgres import DATABASE
+from sloth.applications.postgres import CLUSTERS, DATABASE, is_primary, is_replicated
+from sloth.applications.streaming import find_idle_replicas
 from sloth.kube.threads import together
 from sloth.kube.workloads.view import parts
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -38,9 +39,14 @@ class Dependency:
 
 
 def read_dependencies(spec: ClusterSpec, client: Client) -> dict[str, list[Dependency]]:
-    """Read the cluster in one round trip, and simulate the failures. Raises SlothError."""
+    """Read the cluster, and simulate the failures. A replica that does not stream is no help. Raises SlothError."""
     lists = together([partial(client.list, kind, "*" if kind == "pods" else None) for kind in _KINDS])
-    return find_dependencies(spec, build_snapshot(dict(zip(_KINDS, lists, strict=True)), {}))
+    objects = dict(zip(_KINDS, lists, strict=True))
+    pods = objects["pods"]
+    databases = client.list(CLUSTERS, "*", labels=DATABASE) if any(is_primary(pod) and is_replicated(pod) for pod in pods) else []
+    idle = {(each["metadata"]["namespace"], name) for each in databases for name in find_idle_replicas(client, each, pods)}
+    objects["pods"] = [pod for pod in pods if (pod["metadata"]["namespace"], pod["metadata"]["name"]) not in idle]
+    return find_dependencies(spec, build_snapshot(objects, {}))
 
 
 def find_dependencies(spec: ClusterSpec, snapshot: Snapshot) -> dict[str, list[Dependency]]:
@@ -53,11 +59,11 @@ def find_dependencies(spec: ClusterSpec, snapshot: Snapshot) -> dict[str, list[D
     for entry in filter(is_application, spec.addons):
         pods = [pod for pod in ready if pod.namespace == entry.namespace]
         site = [pod for pod in pods if {**select_pods(entry.name), COMPONENT: "web"}.items() <= pod.labels.items()]
-        database, is_replicated = name_database(entry), _has_replicas(entry, spec)
-        servers = [pod for pod in pods if pod.labels.get(_REPLICA_OF if is_replicated else DATABASE) == database]
+        database, has_replicas = name_database(entry), _has_replicas(entry, spec)
+        servers = [pod for pod in pods if pod.labels.get(_REPLICA_OF if has_replicas else DATABASE) == database]
         if not site or (database and not servers):
             continue
-        if is_replicated:  # a write needs two servers
+        if has_replicas:  # a write needs two servers
             own = [Dependency("database", pod.node) for pod in servers if len(servers) < 3]
         else:
             own = [each for pod in servers for each in _judge("database", _edit_database(entry), pod, simulate(pod.node))]

@@ -10,6 +10,8 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from sloth.applications.pods import CONTAINER, get_container
+from sloth.applications.postgres import CLUSTERS, is_replicated
+from sloth.applications.streaming import find_idle_replicas
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.rule import report_part
 from sloth.health.logs.dated import parse_log
@@ -19,6 +21,7 @@ from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.runs import measure_overrun
 from sloth.kube.workloads.verdict import list_looping, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
+from sloth.model.copies import INSTANCE_OF
 from sloth.model.finding import Finding, Part
 from sloth.model.severity import Severity
 from sloth.model.words import format_age, pluralize
@@ -66,7 +69,24 @@ class PartObserver:
         own = [pod for pod in pods if selects(workload["spec"]["selector"], pod["metadata"]["labels"])]
         own = [pod for pod in own if "deletionTimestamp" not in pod["metadata"]]
         ready = [pod for pod in own if read_state(pod).tone == "good"] if reads_logs else []
-        return [*self._check_restarts(name, name_part(workload), own), *self._check_logs(name, name_part(workload), ready)]
+        about = name_part(workload)
+        replicas = self._check_replicas(name, about) if about.kind == "StatefulSet" and is_replicated(dict(workload)) else ()
+        return [*self._check_restarts(name, about, own), *self._check_logs(name, about, ready), *replicas]
+
+    def _check_replicas(self, name: str, about: Part) -> Iterator[Finding]:
+        pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
+        nodes = {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
+        try:
+            idle = find_idle_replicas(self._client, self._client.get(CLUSTERS, about.name, about.namespace), pods) if pods else {}
+        except (ConnectError, KubernetesError) as error:
+            summary = f"the replicas of {about.name} could not be checked: {error.summary}"
+            yield report_part(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
+            return
+        for replica, is_stale in idle.items():
+            summary = f"the replica {replica} {'cannot catch up with' if is_stale else 'does not follow'} its primary"
+            finding = report_part(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
+            hint = "sloth recover" if is_stale else f"sloth kube logs {replica} --namespace {about.namespace} --tail 20"
+            yield replace(finding, hint=hint, nodes=(nodes[replica],) if nodes[replica] else ())
 
     def _list_runs(self, cron_job: Map) -> list[Map]:
         meta = cron_job["metadata"]

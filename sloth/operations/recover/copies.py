@@ -22,7 +22,8 @@ class LostCopies:
     def find(cls, context: RunContext, others: Sequence[Problem], *, may_promote: bool) -> LostCopies:
         """Look for lost copies, unless the `others` show that the API is down."""
         has_api = not any(problem.kind == "quorum-lost" for problem in others)
-        return cls(find_damage(context) if has_api and may_have_copies(context.record.addons) else (), may_promote)
+        is_worth_asking = has_api and may_have_copies(context.record.addons)
+        return cls(find_damage(context, with_stale=True) if is_worth_asking else (), may_promote)
 
     @property
     def problems(self) -> list[Problem]:

@@ -7,6 +7,7 @@ import pytest
 
 from sloth.backup.coverage import parse_claims
 from sloth.errors import KubernetesError
+from sloth.health.applications.parts import PartObserver
 from sloth.kube import threads
 from sloth.model.copies import COPY_OF
 from sloth.model.updates import Updates
@@ -19,6 +20,8 @@ from tests.copies import DATABASES, Copies
 COVERS = (
     "sloth/model/copies.py",
     "sloth/phases/copies.py",
+    "sloth/applications/streaming.py",
+    "sloth/health/applications/parts.py",
     "sloth/cluster/claims/rebuild.py",
     "sloth/operations/recover/copies.py",
     "sloth/phases/remove_nodes.py",
@@ -33,6 +36,7 @@ NODES = ("work-1", "work-2", "cp-1")
 def copies(world, storage, monkeypatch):
     """The primary is on work-1, and the spool on work-2."""
     made = Copies(storage.client, storage.folder)
+    monkeypatch.setattr(type(storage.client), "exec", made.run_psql)
     made.add_database(NODES, "work-2")
     for name in NODES:
         made.set_ready("nodes", name, True)
@@ -285,3 +289,42 @@ def test_a_new_copy_that_is_still_empty_is_not_lost(copies, sloth):
     (copies.folder / "db-2/data").unlink()
     copies.client.patch("pods", "db-2", {"status": {"phase": "Pending", "conditions": []}}, subresource="status")
     assert "no problems found" in sloth("recover", "--yes").stdout
+
+
+def report_replicas(copies):
+    meta = {"namespace": "default", "name": "db", "labels": {COPY_OF: "db"}}
+    server = {"kind": "StatefulSet", "metadata": meta, "spec": {"selector": {}}}
+    return [(each.code, each.hint) for each in PartObserver(copies.client, 0).find_faults("shop", server, reads_logs=False)]
+
+
+def test_a_ready_replica_that_does_not_stream_is_reported_and_is_no_copy(copies, sloth):
+    assert report_replicas(copies) == []
+    copies.streams = ["db-3"]
+    assert report_replicas(copies) == [("replica-behind", "sloth kube logs db-2 --namespace default --tail 20")]
+    assert judge(copies) == {"db-1": "serving", "db-2": "spare", "db-3": "serving", "db": "spare"}
+    with pytest.raises(KubernetesError, match="cannot spare"):
+        wait_before_drain(["cp-1"], 0, (), copies.client, print)
+    sloth("recover", "--yes")  # it may still catch up
+    assert len(copies.list_claims()) == 4
+
+
+def test_no_ready_copy_is_spare_while_the_primary_does_not_respond(copies):
+    copies.streams = None
+    assert judge(copies) == {"db-1": "serving", "db-2": "serving", "db-3": "serving", "db": "spare"}
+    assert [code for code, _ in report_replicas(copies)] == ["not-read"]
+
+
+@pytest.mark.parametrize("cause", ["lost slot", "diverged"])
+def test_only_recover_replaces_a_replica_that_cannot_catch_up(copies, sloth, cause):
+    copies.streams = ["db-3", "_cnpg_db_2"] if cause == "lost slot" else ["db-3"]
+    if cause == "diverged":
+        copies.client.patch(DATABASES, "db", {"status": {"divergedInstances": {"db-2": {}}}}, how="merge", subresource="status")
+        fail(copies, "db-2")
+    assert report_replicas(copies) == [("replica-behind", "sloth recover")]
+    sloth("up")
+    assert "db-2" in copies.list_claims()
+    done = sloth("recover", "--yes")
+    assert done.exit_code == 0 and "cannot catch up" in done.output, done.output
+    assert sorted(copies.list_claims()) == ["db", "db-1", "db-3"]
+    assert copies.client.get("pv", "pv-db-2")  # without it, the provisioner would leave the files
+    assert any("pg_drop_replication_slot" in query and "'_cnpg_db_2'" in query for query in copies.queries)

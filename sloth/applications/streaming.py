@@ -1,0 +1,62 @@
+"""Asks a database's primary which replicas receive its WAL. CloudNativePG calls a replica Ready that never will again."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sloth.errors import ConnectError, KubernetesError
+from sloth.kube.kstatus import conditions
+from sloth.kube.wire import Object
+from sloth.model.limits import stretched
+
+if TYPE_CHECKING:
+    from sloth.kube import Client
+
+_SECONDS = 10.0
+_PSQL = ("psql", "-XqAt", "--username=postgres", "--dbname=postgres", "--command")
+_LOST_SLOTS = "from pg_replication_slots where wal_status = 'lost' and starts_with(slot_name, '_cnpg_')"
+# The name of a slot starts with `_`, which that of a pod cannot.
+_STREAMS = f"select application_name from pg_stat_replication where state = 'streaming' union select slot_name {_LOST_SLOTS}"  # noqa: S608
+
+
+def find_idle_replicas(client: Client, database: Object, pods: Iterable[Object]) -> dict[str, bool]:
+    """Map each replica that does not stream to whether it provably cannot catch up. Empty without a Ready primary.
+
+    `database` is the operator's Cluster. Raises ConnectError, KubernetesError.
+    """
+    meta, status = database["metadata"], database.get("status") or {}
+    servers = {pod["metadata"]["name"]: pod for pod in pods if _is_server(pod, meta)}
+    primary = status.get("currentPrimary", "")
+    if conditions(servers.pop(primary, {})).get("Ready", {}).get("status") != "True":
+        return {}
+    rows = _ask(client, meta["namespace"], primary, _STREAMS).splitlines()
+    diverged = status.get("divergedInstances") or ()
+    return {name: name in diverged or _name_slot(name) in rows for name in servers if name not in rows}
+
+
+def drop_lost_slot(client: Client, namespace: str, primary: str, replica: str) -> None:
+    """Let a new copy stream. It gets the name and thus the slot of the former copy, and the operator never repairs a slot."""
+    query = f"select pg_drop_replication_slot(slot_name) {_LOST_SLOTS} and slot_name = '{_name_slot(replica)}'"
+    with suppress(ConnectError, KubernetesError):  # `status` then reports the new copy
+        _ask(client, namespace, primary, query)
+
+
+def _is_server(pod: Object, database: Object) -> bool:
+    labels = pod["metadata"].get("labels") or {}
+    found = (pod["metadata"]["namespace"], labels.get("cnpg.io/cluster"), labels.get("cnpg.io/podRole"))
+    return found == (database["namespace"], database["name"], "instance")
+
+
+def _name_slot(replica: str) -> str:
+    return re.sub("[^a-z0-9_]+", "_", f"_cnpg_{replica}")
+
+
+def _ask(client: Client, namespace: str, primary: str, query: str) -> str:
+    done = client.with_timeout(stretched(_SECONDS)).exec(primary, [*_PSQL, query], namespace, container="postgres")
+    if done.code:
+        hint = f"sloth kube logs {primary} --namespace {namespace}"
+        raise KubernetesError("addons/postgres-replicas", f"the primary {namespace}/{primary} does not respond", hint=hint)
+    return done.stdout.decode(errors="replace")
