@@ -70,8 +70,8 @@ class GarageBucket:
             return
         labels = {PART_OF: app.name, _LABEL: app.name}
         metadata = {"name": self._secret, "namespace": app.namespace, "labels": labels, "annotations": {KEEP: "true"}}
-        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {**key, "endpoint": endpoint}}
-        self._client.apply(secret, force=True)
+        data = {**key, "endpoint": endpoint, "bucket": self._name}
+        self._client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}, force=True)
         for deployment in list_own(app, self._client, "deployments"):
             if _read_bucket_name(deployment) == self._name:  # its pods have the former key or endpoint
                 self._client.rollout.restart("deployments", name_of(deployment), app.namespace)
@@ -89,7 +89,8 @@ class GarageBucket:
                 hint=f"sloth kube describe secret {self._secret} -n {namespace}",
             )
         data = secret.get("data") or {}
-        return {key: b64decode(data.get(key, "")).decode() for key in ("accessKey", "secretKey", "endpoint")}
+        stored = {key: b64decode(data.get(key, "")).decode() for key in ("accessKey", "secretKey", "endpoint", "bucket")}
+        return stored if stored["bucket"] == self._name else {}  # a copy from another namespace has the original's key
 
     def _find_endpoint(self) -> str:
         """Return the URL with the Service's IP address, with which AWS's SDKs use path-style requests by themselves."""

@@ -6,6 +6,7 @@ import os
 import shutil
 import time
 from contextlib import ExitStack
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -145,6 +146,24 @@ def test_foreign_secret_is_not_overwritten_and_no_secret_comes_without_garage(fa
     fake_client.create({"metadata": {"name": "shop-bucket"}}, "shop", kind="secrets")
     with pytest.raises(SlothError, match="exists already"):
         GarageBucket(make_entry(), fake_client).provide(lambda _: None)
+
+
+def test_secret_that_is_copied_to_another_namespace_gets_a_key_of_its_own(fake_client, monkeypatch):
+    granted = []
+    monkeypatch.setattr(GarageBucket, "_list_ready_pods", lambda _: ["garage-0"])
+    monkeypatch.setattr(GarageBucket, "_has_access", lambda *_: False)
+    monkeypatch.setattr(GarageBucket, "_grant", lambda _, key_id, _secret: granted.append(key_id))
+    fields = {"accessKey": "GKoriginal", "secretKey": "secret", "bucket": "shop.shop"}
+    data = {key: base64.b64encode(value.encode()).decode() for key, value in fields.items()}
+    for namespace in ("shop", "staging"):
+        fake_client.create({"metadata": {"name": namespace}}, kind="namespaces")
+        metadata = {"name": "shop-bucket", "labels": {"sloth.dev/bucket": "shop"}}
+        fake_client.create({"metadata": metadata, "data": data}, namespace, kind="secrets")
+        GarageBucket(replace(make_entry(), namespace=namespace), fake_client).provide(lambda _: None)
+    assert granted[0] == "GKoriginal" != granted[1]
+    assert (
+        "GKoriginal" not in base64.b64decode(fake_client.get("secrets", "shop-bucket", "staging")["data"]["accessKey"]).decode()
+    )
 
 
 def test_package_with_other_content_or_architecture_is_refused(tmp_path):
