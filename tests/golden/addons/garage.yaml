@@ -99,7 +99,7 @@ data:
     [s3_api]
     api_bind_addr = "0.0.0.0:3900"
     s3_region = "us-east-1"
-    [admin]  # only for /health: without a token, the admin API refuses every request
+    [admin]  # only for /health: without a token, the admin API offers nothing else but /metrics and /check
     api_bind_addr = "0.0.0.0:3903"
   start.sh: |
     # shellcheck shell=sh
@@ -221,7 +221,7 @@ spec:
         app: garage
         sloth.dev/copy-of: garage
       annotations:
-        sloth.dev/config: 8a7a10e7f71cafc8
+        sloth.dev/config: 7013dd8082139d2f
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
