@@ -46,6 +46,7 @@ spec:
   stopDelay: 120
   probes:
     startup: {periodSeconds: 2}
+    liveness: {timeoutSeconds: 15, failureThreshold: 6}  # the default of 3 times 5 s restarts the primary on a busy node
     readiness: {periodSeconds: 2, timeoutSeconds: 10, failureThreshold: 5}
   monitoring: {disableDefaultQueries: true}
   bootstrap:
