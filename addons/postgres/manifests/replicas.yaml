@@ -20,7 +20,9 @@ spec:
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:
-  annotations: {sloth.dev/keep: "true"}  # it owns the PVCs with the data
+  annotations:
+    sloth.dev/keep: "true"  # it owns the PVCs with the data
+    cnpg.io/skipWalArchiving: enabled  # the StatefulSet archives. Else each switchover first sends a whole segment to three pods
 spec:
   instances: ${values.replicas}
   imageCatalogRef:
