@@ -14,6 +14,7 @@ from sloth.applications.losses import search_pod
 from sloth.applications.marker import Configuration, read_deployed
 from sloth.applications.pods import find_web, has_second_pod, list_live_pods
 from sloth.applications.postgres import DATABASE
+from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.model.spec import AddonSpec
 
@@ -58,9 +59,13 @@ def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:
 
 
 def with_database_placement(app: Application, objects: Sequence[Object], live_server: Object | None) -> list[Object]:
-    """Create a new database on the node of the application's volume. A server that runs is not restarted for that."""
+    """Create a new database on the node of the application's volume. A server that runs is not restarted for that.
+
+    The scheduler also draws the site's pods to a server with that preference, so a site without a volume would not spread.
+    """
     placed = copy.deepcopy(list(objects))
-    if app.image and (live_server is None or is_placed(live_server)):
+    has_volume = any((item["kind"], name_of(item)) == ("PersistentVolumeClaim", f"{app.name}-data") for item in objects)
+    if has_volume and (live_server is None or is_placed(live_server)):
         for item in (item for item in placed if item["kind"] == "StatefulSet"):
             _prefer_node_of(item["spec"]["template"]["spec"], select_pods(app.name))
     return placed
