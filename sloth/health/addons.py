@@ -187,7 +187,11 @@ def _check_workload(view: View, workload: Workload) -> Iterator[Finding]:
         scaled = report_part(Severity.WARNING, workload.addon, about, summary, "is scaled to 0", code="addon-scaled-down")
         yield replace(scaled, hint=_APPLY)
     tone = judge_count(ready, wanted)
-    if tone != "good":
+    if tone != "good" and any(about in seen.archivers for seen in view.applications.values()):
+        summary = f"the pod {workload.name}-0, which takes the backups of the database, is not ready"
+        finding = report_part(Severity.WARNING, workload.addon, about, summary, "is not backed up", code="archiver-not-ready")
+        yield replace(finding, nodes=locate_unready(view, title, workload.namespace))
+    elif tone != "good":
         summary = f"{ready} of {wanted} pods of {title} are ready"
         words = f"has {ready} of {wanted} pods ready" if ready else "is down"
         finding = report_part(SEVERITIES[tone], workload.addon, about, summary, words, code="pods-not-ready")

@@ -78,6 +78,7 @@ class Observation:
     services: Sequence[str] = ()
     jobs: Mapping[str, str] = field(default_factory=dict)  # CronJob -> its last Job if that has failed, else ""
     parts: Sequence[Part] = ()  # its workloads, and a database that it shares with other applications
+    archivers: Sequence[Part] = ()  # the StatefulSets among those parts whose databases run on replicas
     faults: Sequence[Finding] = ()  # of those parts, as far as the count of ready pods does not show them
     second_ingresses: Sequence[Finding] = ()
     error: str = ""  # why it could not be read completely

@@ -13,6 +13,7 @@ from sloth.applications.going_back import read_database
 from sloth.applications.issuance import has_issuer, read_issuance
 from sloth.applications.journal import JOURNAL_LABEL, LOCK_SECONDS, Journal, parse_journal
 from sloth.applications.pods import get_container, list_live_pods
+from sloth.applications.postgres import is_replicated
 from sloth.catalogue.render import LABEL
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_statuses
@@ -91,6 +92,7 @@ class ApplicationObserver:
                 jobs=jobs,
                 second_ingresses=find_second_ingresses(dict(ingresses[name]), all_ingresses) if name in ingresses else (),
                 parts=[name_part(each) for each in own],
+                archivers=[name_part(each) for each in own if is_replicated(dict(each))],
                 faults=self._find_faults(name, own, is_requested=bool(site and site.visit)),
                 error=error,
             )

@@ -10,7 +10,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from sloth.applications.pods import CONTAINER, get_container
-from sloth.applications.postgres import CLUSTERS, is_replicated
+from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
 from sloth.applications.streaming import find_idle_replicas
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.rule import report_part
@@ -76,8 +76,13 @@ class PartObserver:
     def _check_replicas(self, name: str, about: Part) -> Iterator[Finding]:
         pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
         nodes = {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
+        if not any(is_primary(pod) and read_state(pod).tone == "good" for pod in pods):
+            summary = f"the database {about.name} has no ready primary"
+            finding = report_part(Severity.CRITICAL, name, about, summary, "is down", code="pods-not-ready")
+            yield replace(finding, hint=f"sloth kube describe {CLUSTERS} {about.name} --namespace {about.namespace}")
+            return
         try:
-            idle = find_idle_replicas(self._client, self._client.get(CLUSTERS, about.name, about.namespace), pods) if pods else {}
+            idle = find_idle_replicas(self._client, self._client.get(CLUSTERS, about.name, about.namespace), pods)
         except (ConnectError, KubernetesError) as error:
             summary = f"the replicas of {about.name} could not be checked: {error.summary}"
             yield report_part(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")

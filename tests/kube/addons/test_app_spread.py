@@ -126,6 +126,8 @@ def test_only_processes_without_a_volume_leave_a_dead_node_early(app):
 
 
 def test_volume_and_database_prefer_each_others_node(app):
+    assert not list_preferred(read_pod(app, "statefulsets", "-db"))  # it would keep the site's pods from spreading
+    app.client.delete("statefulsets", f"{app.name}-db", app.name)
     app.deploy(volume="/uploads")
     assert list_preferred(read_pod(app)) == [{"sloth.dev/postgres": f"{app.name}-db"}]
     (selected,) = list_preferred(read_pod(app, "statefulsets", "-db"))
