@@ -328,3 +328,8 @@ def test_only_recover_replaces_a_replica_that_cannot_catch_up(copies, sloth, cau
     assert sorted(copies.list_claims()) == ["db", "db-1", "db-3"]
     assert copies.client.get("pv", "pv-db-2")  # without it, the provisioner would leave the files
     assert any("pg_drop_replication_slot" in query and "'_cnpg_db_2'" in query for query in copies.queries)
+
+
+def test_database_without_a_ready_primary_is_down(copies):
+    fail(copies, "db-1")
+    assert [code for code, _ in report_replicas(copies)] == ["pods-not-ready"]

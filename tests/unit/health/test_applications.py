@@ -128,6 +128,11 @@ def test_a_shared_database_is_part_of_the_verdict():
     assert [(fault.about.name, fault.effects) for fault in verdict.faults] == [("pg", [f"https://shop.test {DOWN}"])]
 
 
+def test_the_archiver_of_a_database_with_replicas_causes_no_outage():
+    view = view_with(replace(observe(), archivers=[Part("StatefulSet", "shop", "shop-db")]), database="1\t0")
+    assert [(each.code, each.severity) for each in addons(view)] == [("archiver-not-ready", Severity.WARNING)]
+
+
 def test_a_site_that_keeps_crashing_is_not_well_again_between_two_crashes():
     crash = report_part(Severity.WARNING, "shop", Part("Deployment", "shop", "shop"), "it crashes", "", code="pods-restarting")
     runs, up, down = Runs(), view_with(replace(observe(), faults=[crash])), view_with(observe(DOWN), web="1\t0")
