@@ -79,7 +79,8 @@ class RestoreClaims:
         for wanted in self.wanted:
             try:
                 result = yield from restorer.restore(wanted)
-                self.results.append(replace(result, is_database=result.is_database or _is_labelled_database(wanted, objects)))
+                result = replace(result, is_database=result.is_database or _is_labelled_database(wanted, objects))
+                self.results.append(_note_replicas(result, wanted, objects))
             except Interrupted:
                 raise
             except (SlothError, ManyErrors) as error:
@@ -376,6 +377,15 @@ def _is_labelled_database(wanted: Wanted, objects: Objects) -> bool:
     """
     claim = objects.claims.get(wanted.source or wanted.claim) or wanted.manifest
     return claim is not None and DATABASE_LABEL in (claim["metadata"].get("labels") or {}).items()
+
+
+def _note_replicas(result: ClaimResult, wanted: Wanted, objects: Objects) -> ClaimResult:
+    """Announce that the restore reaches beyond the named PVC."""
+    labels = objects.claims.get(wanted.claim, {}).get("metadata", {}).get("labels") or {}
+    if not (result.is_database and wanted.overwrite and COPY_OF in labels):
+        return result
+    note = f"the replicas of {wanted.claim} are replaced, and their present data is kept only in the primary's volume"
+    return replace(result, notes=(*result.notes, note))
 
 
 def _mark_if_continuing(volume: Volume, choice: Choice) -> Work[None]:
