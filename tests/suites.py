@@ -179,7 +179,7 @@ KUBE_GUARDS = (
     *modules(
         "kube/addons", "app app_access app_addresses app_calls app_domains app_deploys app_sequences app_switches database_image"
     ),
-    *modules("kube/addons", "app_front_page app_image_folders app_spread"),
+    *modules("kube/addons", "app_front_page app_image_folders app_spread replicas"),
     *modules("kube/addons", "chart_guards charts_against_helm changes lent_lock no_secret_shown planned_secrets"),
     *modules("kube/workloads", "delete drain losses outage"),
 )

@@ -76,6 +76,17 @@ class Database:
         return self.client.get("secrets", "db", self.namespace)["data"]["user"]
 
 
+@pytest.fixture(scope="module", autouse=True)
+def delete_kinds(real_server):
+    """Other tests on this server may define the operator's real kinds."""
+    yield
+    with Client(real_server.connection) as client:
+        names = [item["metadata"]["name"] for item in client.list("customresourcedefinitions") if item["spec"]["group"] == GROUP]
+        for name in names:
+            client.delete("customresourcedefinitions", name)
+        client.wait("customresourcedefinitions", names, until="delete")
+
+
 @pytest.fixture
 def database(admin, monkeypatch):
     return Database(admin, monkeypatch)

@@ -33,8 +33,15 @@ def create_ingress(release: Release, home: Home) -> list[Object]:
     if not settings.domains:
         return []
     name = "-".join(dict.fromkeys((GATEWAY, home.project, home.namespace)))
-    classes = {"issuer": _choose_issuer(settings, {}), "ingress_class": settings.ingress_class or TRAEFIK}
-    objects = domain.render_domain(name, home.gateway_namespace, home.select(name), settings.domains, service=GATEWAY, **classes)
+    objects = domain.render_domain(
+        name,
+        home.gateway_namespace,
+        home.select(name),
+        settings.domains,
+        service=GATEWAY,
+        issuer=_choose_issuer(settings, {}),
+        ingress_class=settings.ingress_class or TRAEFIK,
+    )
     if "envoy" in home.images and settings.network_policy:
         objects.append(create_gateway_policy(home, settings.ingress_namespace or "kube-system"))
     return objects
