@@ -49,7 +49,8 @@ class Copies:
     def add_instance(self, name, node):
         labels = {COPY_OF: "db", "cnpg.io/cluster": "db", "cnpg.io/instanceName": name}
         self._add_claim(name, node, {**labels, "cnpg.io/pvcRole": "PG_DATA"})
-        self._add_pod(name, name, node, {**labels, "cnpg.io/podRole": "instance"})
+        role = "primary" if self.read_status()["currentPrimary"] == name else "replica"
+        self._add_pod(name, name, node, {**labels, "cnpg.io/podRole": "instance", "cnpg.io/instanceRole": role})
 
     def add_store(self, nodes):
         labels = {COPY_OF: "store"}

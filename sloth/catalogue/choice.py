@@ -209,10 +209,12 @@ class Chosen:
             version=version,
             probes=[*map(self.addon.probe, self.addon.ready)],
             key="" if customized else key,
-            confidential=self.name in (UI, "garage")
-            or any(map(self.spec.values.get, self.addon.secrets()))
-            or has_written_secrets(self.spec),
+            confidential=self._is_confidential(),
         )
+
+    def _is_confidential(self) -> bool:
+        has_secret_values = any(map(self.spec.values.get, self.addon.secrets()))
+        return self.name in (UI, "garage") or has_secret_values or has_written_secrets(self.spec)
 
     def has_files(self, delivery: Delivery) -> bool:
         """Whether this machine has upstream's files. A comparison without them would take their objects for deleted."""

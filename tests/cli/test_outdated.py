@@ -103,6 +103,7 @@ def test_each_kind_has_something_newer(web):
         ("addon", "cert-manager", "", "v9.0.0"),
         ("engine", "pulumi/pulumi-hcloud", "", "v9.0.0"),
         ("image", "busybox", "", "9.0.0"),
+        ("image", "garage-shell", "", "9.1.0-musl"),
         ("python", "rich", "", "98.0.0"),
         ("tool", "containerd/containerd", "", "v9.0.0"),
         ("tool", "kubernetes", f"v{MINOR}.99", "v1.99.0"),

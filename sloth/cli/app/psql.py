@@ -34,15 +34,15 @@ def open_database(
     database = app.database
     if not database:
         raise UsageError("addons/not-installed", f"{app.name} has no `database`", hint="sloth addons show app")
-    with target.client() as client:
-        primary = find_primary(client, database)
     if arguments or not sys.stdin or sys.stdin.isatty():
+        primary = _find_primary(target, database)
         return run_attached(target, primary.pod, CONTAINER, [*primary.as_owner, "psql", *arguments])
     blocks = _read_stdin()
     head = next(blocks, b"")
     if not head.strip():
         raise refuse_dump("stdin is empty", "The command that writes it may have failed.")
-    if kind := detect_format(head):
+    kind, primary = detect_format(head), _find_primary(target, database)
+    if kind:
         return _load(app, target, primary, kind, chain([head], blocks), yes=yes)
     command = [*primary.as_owner, "psql", "--set=ON_ERROR_STOP=1", "--file=-"]
     with target.client() as client, client.start(primary.pod, command, container=CONTAINER, stdin=True) as process:
@@ -51,6 +51,11 @@ def open_database(
             stream.buffer.write(piece.data)
             stream.buffer.flush()
         return Outcome("", exit=process.wait())
+
+
+def _find_primary(target: KubeTarget, database: str) -> Primary:
+    with target.client() as client:
+        return find_primary(client, database)
 
 
 def _read_stdin() -> Iterator[bytes]:

@@ -100,7 +100,7 @@ def test_a_bare_pod_is_neither_given_up_nor_promised_back():
     bare = replace(bound("a"), owner="", workload=Key("pods", "shop", "web"))
     assert predict("ab", [bare], [REBOOT]).lines == expected
     volume = Volume(name="pv", claim="shop/data", nodes=("a",), bound=True)
-    loss = Mock(volumes=[volume], copied=[Mock(volume=volume, lacks_key=False)], moving=[])
+    loss = Mock(volumes=[volume], copied=[Mock(volume=volume, lacks_key=False)], moving=[], rebuilt=[])
     assert shorten_outages(predict("ab", [bare], [REMOVE]), loss).lines == expected
 
 

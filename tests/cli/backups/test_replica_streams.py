@@ -30,7 +30,7 @@ def test_replica_with_a_lost_slot_accepts_sessions_and_its_successor_streams(tmp
         client, folder = connect(primary), f"{tmp_path}/volume/replica"
 
         def control(*words):
-            primary.run(*AS_USER, "pg_ctl", "-D", folder, "-l", f"{folder}.log", "-o", "-h '' -k " + folder, *words)
+            primary.run(*AS_USER, "pg_ctl", "-D", folder, "-l", f"{folder}.log", "-o", "-h '' -k ''", *words)
 
         def copy():
             primary.run(*AS_USER, "pg_basebackup", "-d", "application_name=db-2", "-D", folder, "-R", "-N", "--checkpoint=fast")
