@@ -1,6 +1,7 @@
 """A real PostgreSQL judges how sloth finds a replica whose WAL is gone, and what a new copy needs."""
 
 import shutil
+import tempfile
 from contextlib import ExitStack
 from types import SimpleNamespace
 
@@ -28,9 +29,10 @@ def test_replica_with_a_lost_slot_accepts_sessions_and_its_successor_streams(tmp
         (tmp_path / "volume").mkdir()
         primary = Postgres(tmp_path / "volume", stack).start()
         client, folder = connect(primary), f"{tmp_path}/volume/replica"
+        sockets = stack.enter_context(tempfile.TemporaryDirectory())  # the path of a socket must be short
 
         def control(*words):
-            primary.run(*AS_USER, "pg_ctl", "-D", folder, "-l", f"{folder}.log", "-o", "-h '' -k ''", *words)
+            primary.run(*AS_USER, "pg_ctl", "-D", folder, "-l", f"{folder}.log", "-o", f"-h '' -k {sockets}", *words)
 
         def copy():
             primary.run(*AS_USER, "pg_basebackup", "-d", "application_name=db-2", "-D", folder, "-R", "-N", "--checkpoint=fast")
