@@ -22,6 +22,7 @@ from sloth.catalogue.garage import with_rpc_secret
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.spec import AddonSpec
+from tests import tools
 from tests.e2e.cluster import eventually
 from tests.garage_cluster import await_members, create_members, render_garage, start_members
 
@@ -168,10 +169,11 @@ def test_secret_that_is_copied_to_another_namespace_gets_a_key_of_its_own(fake_c
 
 def test_package_with_other_content_or_architecture_is_refused(tmp_path):
     need = addon("garage").needs(addon("garage").releases[0])[0]
-    http = SimpleNamespace(chunks=lambda _: [b"other"])
+    need = replace(need, conda=(need.conda[0], "0" * 64))
+    tools.require("micromamba")
     for arch, code in (("amd64", "artifacts/wrong-content"), ("arm64", "artifacts/no-recipe")):
         with pytest.raises(SlothError) as refusal:
-            fetch_program(need, arch, Store(tmp_path), http)
+            fetch_program(need, arch, Store(tmp_path))
         assert refusal.value.code == code
 
 
