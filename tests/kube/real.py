@@ -68,7 +68,7 @@ def binary(name: str, folder: Path, program: str = "", outer: Path | None = None
 
 
 def client_pair(authority: Path) -> tuple[bytes, str]:
-    """A client certificate of `cert-user` in system:masters and its key, PEM; its authority's certificate goes to that file."""
+    """A client certificate of `cert-user` in system:masters and its key, PEM; its CA goes to that file and its `.key`."""
     from datetime import UTC, datetime, timedelta
 
     from cryptography import x509
@@ -91,10 +91,9 @@ def client_pair(authority: Path) -> tuple[bytes, str]:
     authority.write_bytes(top.public_bytes(serialization.Encoding.PEM))
     names = [(NameOID.ORGANIZATION_NAME, "system:masters"), (NameOID.COMMON_NAME, "cert-user")]
     leaf = made(names, key, top.subject, root, ca=False)
-    private = key.private_bytes(
-        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-    ).decode()
-    return leaf.public_bytes(serialization.Encoding.PEM), private
+    encoding = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    authority.with_suffix(".key").write_bytes(root.private_bytes(*encoding))
+    return leaf.public_bytes(serialization.Encoding.PEM), key.private_bytes(*encoding).decode()
 
 
 class RealKube:

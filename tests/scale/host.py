@@ -7,6 +7,7 @@ import hashlib
 import json
 import random
 import re
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -170,6 +171,11 @@ def _ask_etcd(host: Host, text: str) -> str:
     return ""
 
 
+def _sign_login(host: Host, text: str) -> str:
+    command = text.replace("/etc/kubernetes/pki/ca.", f"{host.api.server.folder}/client-ca.")
+    return subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True).stdout
+
+
 # A part of a step's text -> its effect and its output. The first that fits counts.
 _HANDLERS = {
     'echo "clock=': _inspect,
@@ -190,5 +196,6 @@ _HANDLERS = {
     "/member.new": _join,
     "kubelet.key -pubout": lambda *_: "key",
     "admin.conf | base64": lambda host, _: base64.b64encode(host.api.kubeconfig.encode()).decode(),
+    "| openssl x509 -CA ": _sign_login,
     "etcdctl ": _ask_etcd,
 }
