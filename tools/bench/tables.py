@@ -17,6 +17,7 @@ from tools.bench.deploy_rows import DEPLOY_HEADER, TRIP_HEADER, list_deploy_rows
 from tools.bench.hardware import format_hardware
 from tools.bench.mesh_rows import MESH_ROWS, TRUSTED_ROWS
 from tools.bench.scale_rows import tabulate_scale
+from tools.bench.server_rows import SERVER_HEADER, list_server_rows
 from tools.bench.wal_rows import WAL_HEADER, list_wal_rows
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -51,6 +52,8 @@ def _format_memory(value: float) -> str:
 
 def _render_table(results: Results, header: Sequence[str], rows: Sequence[Row]) -> str:
     """A table with the date of each row, and below it the hardware of each date."""
+    if not rows:
+        return "Not measured yet."
     lines = [[*header, "measured"], *([*cells, results[name]["at"][:10]] for name, cells in rows)]
     head, *body = ("| " + " | ".join(cells) + " |" for cells in lines)
     dates: dict[str, set[str]] = {}
@@ -354,20 +357,8 @@ def _render_lost_writes(results: Results) -> str:
     return _render_table(results, ["not in the bucket, median", "at most", "lost in the restore"], [("lost-writes", figures)])
 
 
-def _render_lost_server(results: Results) -> str:
-    if "lost-server" not in results:
-        return "Not measured yet."
-    found = results["lost-server"]["result"]
-    cells = [
-        ", ".join(f"{cut:.0f} s" for cut in found["cuts"]),
-        f"{found['reboot']:.0f} s",
-        f"{found['lost']} of {found['written']:,}",
-    ]
-    return _render_table(results, ["three power cuts", "reboots", "lost writes"], [("lost-server", cells)])
-
-
 _RENDERERS: dict[str, Callable[[Results], str]] = {
-    "lost-server": _render_lost_server,
+    "lost-server": lambda results: _render_table(results, SERVER_HEADER, list_server_rows(results)),
     "lost-writes": _render_lost_writes,
     "wal-replay": lambda results: _render_table(results, WAL_HEADER, list_wal_rows(results)),
     "deploys": lambda results: _render_table(results, DEPLOY_HEADER, list_deploy_rows(results)),
