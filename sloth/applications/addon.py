@@ -352,8 +352,9 @@ class TemplateAddon(ExternalAddon):
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))
-        stops = self._stops(proposal)
-        return (*losses, *list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=self._must_pull))
+        stops, pulls = self._stops(proposal), self._must_pull
+        losses += list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=pulls, inspects_later=pulls)
+        return tuple(losses)
 
     def _list_object_losses(self, proposal: Proposal) -> list[AddonLoss]:
         return list_object_losses(self._app, proposal, self._client)

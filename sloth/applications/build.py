@@ -177,13 +177,19 @@ def _has_minimum_requests(namespace: str, client: Client) -> bool:
     return False
 
 
+def name_public_busybox() -> str:
+    """Return the image for a cluster whose nodes have no BusyBox from sloth."""
+    (public,) = read_template(APP).images
+    return str(public["ref"]).format(version=public["version"])
+
+
 def run_in_busybox(image: str, command: Sequence[str], web: Object, failures: Failures, say: Say) -> str:
     """Run a command in a small pod beside the site, and return its termination message. Raises SlothError.
 
     `image` is the nodes' BusyBox, or "" for the public image.
     """
-    app, client, (public,) = failures.app, failures.client, read_template(APP).images
-    main = get_container(web) | {"image": image or public["ref"].format(version=public["version"])}
+    app, client = failures.app, failures.client
+    main = get_container(web) | {"image": image or name_public_busybox()}
     main["securityContext"] = main.get("securityContext", {}) | {"runAsUser": 65534}
     job = _render_pull(app.name, web, main, client, "IfNotPresent")
     job["spec"]["template"]["spec"]["containers"][0]["command"] = [word.replace("$", "$$") for word in command]

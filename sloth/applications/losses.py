@@ -6,13 +6,12 @@ import re
 import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
 from sloth.applications.app import COMPONENT, PART_OF, select_pods
 from sloth.applications.application import Application
-from sloth.applications.build import inspect_image
+from sloth.applications.build import inspect_image, name_public_busybox
 from sloth.applications.domain import list_addresses
 from sloth.applications.failure import Failures
 from sloth.applications.image_folders import discards_files, is_temporary, list_unkept, parse_folders
@@ -58,14 +57,19 @@ done </proc/self/mountinfo
 _STATES = {"written": True, "unknown": None, "": False}
 _INSPECTED = "sloth.dev/inspected"  # annotation of a marker of 0.5.0: the ID of the image, and then its VOLUMEs
 _SECONDS = 20.0
+_ANY_FOLDER = "any VOLUME of its image"  # stands for the directories of an image that sloth has not inspected
 
 Written: TypeAlias = dict[str, bool | None]  # directory -> whether a pod has written there, or None if that is unknown
 
 
 def list_deploy_losses(
-    app: Application, proposal: Proposal, client: Client, *, stops: bool, is_new_build: bool
+    app: Application, proposal: Proposal, client: Client, *, stops: bool, is_new_build: bool, inspects_later: bool
 ) -> list[AddonLoss]:
-    """`stops`: all pods stop first. `is_new_build`: the pods are replaced, although the proposal cannot show it yet."""
+    """List what a deploy takes away.
+
+    `stops`: all pods stop first. `is_new_build`: the pods are replaced, although the proposal cannot show it yet.
+    `inspects_later`: the deploy calls `inspect_running`, and then lists its losses again.
+    """
     running = list_running(proposal)
     losses = [loss for change in proposal.changes for loss in _find_removed(change)]
     if stops and any(change.entry.name == app.name for change in running):
@@ -81,7 +85,7 @@ def list_deploy_losses(
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
     guarded = [change for change in running if not discards_files(change.object or change.live or {})]
     replaced = [change.live for change in guarded if change.live and (stops or is_new_build or replaces_pods(change))]
-    return [*losses, *list_unkept_files(replaced, client)]
+    return [*losses, *_list_unkept_files(replaced, client, inspects_later)]
 
 
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:
@@ -130,9 +134,10 @@ def report_unkept_folders(name: str, objects: Sequence[Object], say: Say) -> Non
         )
 
 
-def list_live_losses(app: Application, client: Client) -> list[AddonLoss]:
+def list_live_losses(app: Application, client: Client, *, inspects_later: bool = False) -> list[AddonLoss]:
     """List the files that are deleted when all pods of the application are replaced. Raises ApiError."""
-    return list_unkept_files([item for item in list_own(app, client, "deployments") if not discards_files(item)], client)
+    guarded = [item for item in list_own(app, client, "deployments") if not discards_files(item)]
+    return _list_unkept_files(guarded, client, inspects_later)
 
 
 def refuse_lossy_restart(app: Application, client: Client) -> None:
@@ -148,12 +153,13 @@ def refuse_lossy_restart(app: Application, client: Client) -> None:
         )
 
 
-def list_unkept_files(deployments: Sequence[Object], client: Client) -> list[AddonLoss]:
+def _list_unkept_files(deployments: Sequence[Object], client: Client, inspects_later: bool) -> list[AddonLoss]:
     """Return a loss for each folder whose files are deleted when the pods of these Deployments are replaced."""
-    return [loss for losses in together([partial(_list_unkept, item, client) for item in deployments]) for loss in losses]
+    searches = [partial(_list_unkept, item, client, inspects_later) for item in deployments]
+    return [loss for losses in together(searches) for loss in losses]
 
 
-def _list_unkept(deployment: Object, client: Client) -> list[AddonLoss]:
+def _list_unkept(deployment: Object, client: Client, inspects_later: bool) -> list[AddonLoss]:
     name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
     losses = []
     for folder, is_written in find_unkept_folders(deployment, client).items():
@@ -162,8 +168,8 @@ def _list_unkept(deployment: Object, client: Client) -> list[AddonLoss]:
             text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
             save = f"sloth kube exec -n {namespace} deployment/{name} -- tar -cC {shlex.quote(folder)} . >{name}.tar"
             text += f". To save the files, first run `{save}`" if needs else ""
-        elif is_written is None and needs:
-            text = f"any files that {name} has written to {folder} are lost: no volume has kept that folder"
+        elif is_written is None and needs and not (inspects_later and folder == _ANY_FOLDER):
+            text = f"the files that {name} may have written to {folder} are lost: no volume has kept them"
             text += ", and sloth cannot look into the pod. If the files are not needed, write `volume: none`"
         else:
             continue
@@ -207,7 +213,8 @@ def _assume_written(pod: Object, client: Client) -> Written:
     if "deletionTimestamp" in meta or "running" not in states.get(get_container(workload)["name"], {}):
         return {}
     marker = _find_marker(meta["labels"].get(PART_OF, ""), meta["namespace"], client)
-    return dict.fromkeys(list_unkept(workload, _read_declared(marker) or ()))
+    declared = _read_declared(marker) if marker["data"] else ()  # without a marker, no version has served yet
+    return dict.fromkeys([_ANY_FOLDER] if declared is None else list_unkept(workload, declared))
 
 
 def _find_marker(name: str, namespace: str, client: Client) -> Object:
@@ -218,33 +225,34 @@ def _find_marker(name: str, namespace: str, client: Client) -> Object:
 def _read_declared(marker: Object) -> tuple[str, ...] | None:
     """Return the VOLUMEs of the image that runs, or None if they are unknown."""
     deployed = read_deployed(marker["data"])
-    if deployed is None or deployed[1].folders is not None:
-        return deployed[1].folders if deployed else None
+    if deployed and deployed[1].folders is not None:
+        return deployed[1].folders
     image_id, *folders = (marker["metadata"].get("annotations") or {}).get(_INSPECTED, "-").split(" ")
-    return parse_folders(folders) if image_id == deployed[1].image_id else None
+    return parse_folders(folders) if image_id == marker["data"].get("imageID", "") else None
 
 
-def inspect_running(
-    name: str, namespace: str, client: Client, wait: ServiceWait | None = None, *, any_image: bool = False
-) -> None:
-    """Find and store the VOLUMEs of a running image without a shell, or of `any_image`, if the marker lacks them.
+def inspect_running(name: str, namespace: str, client: Client, wait: ServiceWait | None = None) -> None:
+    """Find and store the VOLUMEs of the running image, if the marker lacks them and no shell responds in the pods.
 
     The result is an annotation, because a change of the marker's data would be a new version. `wait` names the nodes' BusyBox.
-    Raises SlothError.
+    If the inspection fails, the VOLUMEs stay unknown, and the guards assume that the pods have files there.
     """
     marker = _find_marker(name, namespace, client)
-    deployed, configuration = read_deployed(marker["data"]), read_configuration(marker["data"])
-    if not (deployed and configuration) or (deployed[1].has_shell and not any_image) or _read_declared(marker) is not None:
+    if not marker["data"] or _read_declared(marker) is not None:
         return
-    app, wait = replace(configuration.application, name=name, namespace=namespace), wait or configuration.wait
+    configuration = read_configuration(marker["data"])
+    app = Application(name=name, namespace=namespace, timeout=configuration.application.timeout if configuration else 0.0)
     web = find_web(name, list_own(app, client, "deployments"))
     pods = list_live_pods(web, client, phase="Running") if web and not discards_files(web) else []
-    if not (web and pods and wait):
+    if not (web and pods) or all(search_pod(pod, client) is not None for pod in pods):
         return
-    folders = inspect_image(web, wait.image, Failures(app, client, False), lambda _: None, node=pods[0]["spec"]["nodeName"])
-    if folders is not None:
-        note = {_INSPECTED: " ".join([deployed[1].image_id, *folders])}
-        client.patch("configmaps", name_marker(name), {"metadata": {"annotations": note}}, namespace)
+    wait = wait or (configuration.wait if configuration else None)
+    busybox, failures = wait.image if wait else name_public_busybox(), Failures(app, client, False)
+    with suppress(KubernetesError):
+        folders = inspect_image(web, busybox, failures, lambda _: None, node=pods[0]["spec"]["nodeName"])
+        if folders is not None:
+            note = {_INSPECTED: " ".join([marker["data"].get("imageID", ""), *folders])}
+            client.patch("configmaps", name_marker(name), {"metadata": {"annotations": note}}, namespace)
 
 
 def list_newly_unkept(web: Object, declared: Sequence[str], client: Client) -> list[str]:
@@ -278,8 +286,10 @@ def list_endangered_pods(pods: Sequence[Object], client: Client, *, inspects: bo
             continue
         listed = search_pod(pod, client)
         if listed is None and inspects:
-            inspect_running(name, namespace, client, any_image=True)
+            inspect_running(name, namespace, client)
         written = _assume_written(pod, client) if listed is None else listed
+        if not inspects:
+            written.pop(_ANY_FOLDER, None)
         if folders := [folder for folder, state in written.items() if state is not False and not is_temporary(folder)]:
             verb = "has" if any(written[folder] for folder in folders) else "may have"
             advice = f"Keep the directory with `volume` in the entry {name}, or write `volume: none`"

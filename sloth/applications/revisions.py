@@ -81,11 +81,13 @@ class Revisions:
         proposal = retry_until_admitted(lambda _: plan_set(self._app.name, "", sent, client, lambda _: None, seal=self._seal))
         return keep_data(proposal, client)
 
-    def list_losses(self, objects: Sequence[Object], *, is_new_build: bool = False) -> list[AddonLoss]:
+    def list_losses(
+        self, objects: Sequence[Object], *, is_new_build: bool = False, inspects_later: bool = False
+    ) -> list[AddonLoss]:
         """List what a switch to these objects would destroy."""
         app, client, proposal = self._app, self._client, self.propose(objects)
         stops = is_exclusive(objects) and (is_new_build or runs_other_version(app, objects, client) or self._replaces(proposal))
-        losses = list_deploy_losses(app, proposal, client, stops=stops, is_new_build=is_new_build)
+        losses = list_deploy_losses(app, proposal, client, stops=stops, is_new_build=is_new_build, inspects_later=inspects_later)
         return [*find_other_database(objects, client), *losses, *list_object_losses(app, proposal, client)]
 
     def describe_edits(self, target: Target, objects: Sequence[Object]) -> str:

@@ -171,7 +171,7 @@ def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, 
         read_ahead(partial(read_marker, app, client), partial(list_own, app, client, "deployments"))
         if options.dry_run is None:
             inspect_running(app.name, app.namespace, client)
-        losses = list_live_losses(app, client)
+        losses = list_live_losses(app, client, inspects_later=options.dry_run is not None)
     refused = select_consenting({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):
         raise refuse_addons(refused)

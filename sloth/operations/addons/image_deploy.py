@@ -151,7 +151,7 @@ class _Deploy:
                 inspect_running(app.name, app.namespace, client)
             change = ImageChange(app, client, say)
             revisions = Revisions(change.app, client, seal)
-            loss = Loss(addons={app.name: _list_losses(change, revisions, self._image, client)})
+            loss = Loss(addons={app.name: _list_losses(change, revisions, self._image, client, is_dry)})
             if is_dry or (loss.consenting_addons and not self._yes and context.options.shown_losses is None):
                 return loss
             self._ask(loss)
@@ -202,10 +202,10 @@ def _is_edited(context: RunContext, loaded: Loaded, name: str) -> bool:
     return not (is_same and are_applied(context.options, loaded, serving))
 
 
-def _list_losses(change: ImageChange, revisions: Revisions, image: str, client: Client) -> list[AddonLoss]:
+def _list_losses(change: ImageChange, revisions: Revisions, image: str, client: Client, is_dry: bool) -> list[AddonLoss]:
     deployed = (image, Build()) if image else read_deployed(change.switch.deployed)
     objects = with_present_secrets(change.app, revisions.read(revisions.complete[0], deployed), client)
-    return revisions.list_losses(objects, is_new_build=True)
+    return revisions.list_losses(objects, is_new_build=True, inspects_later=is_dry)
 
 
 def _prepare_versions(change: ImageChange, revisions: Revisions, client: Client, say: Say, consent: Consent) -> MakeVersion:

@@ -14,7 +14,7 @@ from sloth.applications.folders import FILL_SCRIPT, extend_layout
 from sloth.applications.image_folders import is_temporary, parse_folders
 from sloth.applications.pods import get_container
 from sloth.cluster.up_action import bring_up
-from sloth.errors import SlothError
+from sloth.errors import KubernetesError, SlothError
 from sloth.kube import ApiError
 from sloth.kube.pod_security import violations
 from sloth.operations.addons.app_actions import deploy_app
@@ -194,6 +194,27 @@ def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(ap
     monkeypatch.setattr("sloth.applications.switch.stop_pods", lambda *_, **__: None)  # no kubelet would end the pod
     bring_up(app.world.options, yes=True, lose_volumes=True)
     assert list(read_mounts(app)) == ["/data"]
+
+
+@pytest.mark.parametrize("image", ["shop:1", "distroless:1"])
+@pytest.mark.parametrize("declared", [[], ["/data"], None])  # None: the inspection fails too
+def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kubeconfig, node, monkeypatch, image, declared):  # noqa: F811
+    app.deploy(image=image)
+    forget_folders(app)
+    app.runner.volumes[image] = declared or []
+    start_pod(app)
+    if declared is None:
+        monkeypatch.setattr("sloth.applications.losses.inspect_image", lambda *_, **__: None)
+    deploy = ("deploy", "shop:2", "--kubeconfig", kubeconfig)
+    sloth(*deploy, "--dry-run")
+    if declared != []:
+        assert "addons/data-loss" in sloth(*deploy, code=KubernetesError.exit_code).output
+        assert refusal(deploy_app, app.world.options, app.name, "shop:2", yes=True).code == "addons/data-loss"
+        assert refusal(app.deploy, image="shop:2").code == "addons/data-loss"
+        assert refusal(guard_files, app.name, rules(1), app.client).code == "kube/would-be-lost"
+        assert read_images(app) == {image}
+    sloth(*deploy, *(["--allow-data-loss"] if declared != [] else []))
+    assert read_images(app) == {"shop:2"}
 
 
 def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
