@@ -13,7 +13,7 @@ import ssl
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
@@ -23,6 +23,7 @@ from pathlib import Path
 import yaml
 
 from sloth.files.paths import cache_dir
+from sloth.model.maintenance import ROUND_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.servers import self_signed
 from tests.e2e.postgres_image import write_official_archive
@@ -34,10 +35,12 @@ from tests.ordinary.lab import Lab, ordinary_lab
 from tests.ordinary.network import run
 
 HOSTS = ("h1", "h2", "h3")
+SPARES = ("s1", "s2", "s3", "s4")
 DOMAIN = "git.example.test"
 _LOGIN = "visitor:a-long-password"
 _PACKAGE = "/api/packages/visitor/generic/uploads/1"
 _LABELS = "/api/v1/orgs/rows/labels"
+_READ_BOOT = "cut -d' ' -f22 /proc/1/stat"
 _CONNECT_SECONDS = 1  # before the visitor tries the domain's next address
 
 
@@ -136,18 +139,32 @@ class ThreeServers:
         self.await_writes()
         return self.writes.measure_outage(start)
 
-    def measure_reboots(self) -> float:
-        """Install an update that reboots all hosts in turn, as a maintenance window does. Return the longest outage."""
+    def measure_window(self) -> float:
+        """Open a maintenance window with an update that reboots all hosts in turn. Return the longest outage."""
         for host in self.hosts:
             Archive(partial(self.lab.inside, host)).outdate("lab-ssl", postinst="touch /run/reboot-required")
             run("docker", "update", "--restart=always", self.lab.containers[host])  # else a reboot switches it off
+        boots = {host: self.lab.inside(host, _READ_BOOT) for host in self.hosts}
+        self.laptop.download_wheels(["state"], self.lab.inside(self.hosts[0], "python3 -V").split()[1])
+        self.write_spec(maintenance={"window": time.strftime("%-M %-H * * *", time.gmtime()), "updates": ["os"]})
+        with self.laptop.line.lift_download_limit():
+            self.laptop.type("PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels sloth up --yes")
         start = time.time()
-        self.laptop.type("sloth nodes update --yes")
+        eventually(partial(self._hurry_maintenance, boots), 1800, every=10)
         for host in self.hosts:
             run("docker", "update", "--restart=no", self.lab.containers[host])
         self.await_all_pods()
         self.await_writes()
         return self.writes.measure_outage(start)
+
+    def _hurry_maintenance(self, boots: Mapping[str, str]) -> None:
+        """Make the next maintenance run due, and fail until all hosts have rebooted and accept pods."""
+        assert all(self.lab.inside(host, "systemctl show --value -p MainPID sloth-maintain") == "0" for host in self.hosts)
+        waiting = [host for host, boot in boots.items() if self.lab.inside(host, _READ_BOOT) == boot]
+        waiting += self.kubectl("get", "nodes", "-o", "name", "--field-selector", "spec.unschedulable=true").split()
+        for host in self.hosts if waiting else ():
+            self.lab.inside(host, f"touch -c -d @0 {ROUND_FILE}")
+        assert not waiting
 
     def request(self, method: str, path: str, body: object = None) -> bytes:
         """Send the request once, to the first address that accepts a connection. Anything but success is an AssertionError."""
@@ -231,9 +248,9 @@ def _repeat(write: Callable[[str], None], stop: threading.Event) -> None:
 
 @contextmanager
 def three_servers() -> Iterator[ThreeServers]:
-    """Create the lab with three empty hosts and the host `spare`, and delete it afterwards."""
+    """Create the lab with three empty hosts and the `SPARES`, and delete it afterwards."""
     with tempfile.TemporaryDirectory(prefix="site-", dir=cache_dir()) as folder:
         artifacts = shutil.copytree(mirror(), Path(folder) / "mirror", copy_function=os.link)
         fill_mirror(artifacts, [], ("traefik", "cloudnative-pg", "garage"))
-        with ordinary_lab([*HOSTS, "spare"], artifacts) as lab:
+        with ordinary_lab([*HOSTS, *SPARES], artifacts) as lab:
             yield ThreeServers(lab)

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 _KINDS = ("nodes", "pods", "persistentvolumes")
 _REPLICA_OF = "cnpg.io/cluster"
+_NAME_LABELS = ("app", "app.kubernetes.io/name")  # of our Traefik, and of the one in K3s
 _DATA = {"database": "rows", "files": "files"}
 
 
@@ -53,7 +54,7 @@ def find_dependencies(spec: ClusterSpec, snapshot: Snapshot) -> dict[str, list[D
     """Return the dependencies of each application whose site and database have a ready pod."""
     simulate = cache(lambda node: fail_nodes(snapshot, [node]))
     ready = [pod for pod in snapshot.pods if pod.ready and pod.node in snapshot.nodes]
-    proxies = {pod.node for pod in ready if (pod.namespace, pod.labels.get("app")) == ("kube-system", "traefik")}
+    proxies = {pod.node for pod in ready if pod.namespace == "kube-system" and "traefik" in map(pod.labels.get, _NAME_LABELS)}
     garage = [pod for pod in ready if (pod.namespace, pod.labels.get("app")) == ("garage", "garage")]
     found = {}
     for entry in filter(is_application, spec.addons):

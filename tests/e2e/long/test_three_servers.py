@@ -33,14 +33,14 @@ def test_host_loses_power_and_returns(site, host):
     assert site.list_lost() == []
 
 
-def test_servers_reboot_in_turn(site):
-    print(f"{site.measure_reboots():.0f} s without writes")
+def test_maintenance_window_reboots_the_servers_in_turn(site):
+    print(f"{site.measure_window():.0f} s without writes")
     assert site.list_lost() == []
 
 
 def test_dead_host_is_replaced_without_consent_to_a_loss(site):
     site.lab.destroy_hosts("h3")
-    site.hosts = ("h1", "h2", "spare")
+    site.hosts = ("h1", "h2", "s1")
     site.await_writes()
     site.write_spec()
     site.laptop.type("sloth up --yes")

@@ -94,7 +94,9 @@ def test_garage_is_a_dependency_while_one_of_its_pods_is_missing():
 
 
 def test_single_traefik_is_a_dependency():
-    assert "work-3 fails (Traefik)" in describe(site(1), site(2), pod("kube-system/traefik-1", "work-3", owner="DaemonSet"))
+    of_k3s = labelled(pod("kube-system/bundled-1", "work-3"), {"app.kubernetes.io/name": "traefik"})
+    for proxy in (pod("kube-system/traefik-1", "work-3", owner="DaemonSet"), of_k3s):
+        assert "work-3 fails (Traefik)" in describe(site(1), site(2), proxy)
 
 
 def test_nothing_is_promised_without_a_ready_site_or_database():
