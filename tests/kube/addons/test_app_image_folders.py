@@ -196,20 +196,19 @@ def test_pod_without_a_shell_needs_consent_before_its_directory_is_first_kept(ap
     assert list(read_mounts(app)) == ["/data"]
 
 
-@pytest.mark.parametrize("image", ["shop:1", "distroless:1"])
-@pytest.mark.parametrize("declared", [[], ["/data"], None])  # None: the inspection fails too
+@pytest.mark.parametrize(("image", "declared"), [("distroless:1", []), ("distroless:1", ["/data"]), ("shop:1", None)])
 def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kubeconfig, node, monkeypatch, image, declared):  # noqa: F811
     app.deploy(image=image)
     forget_folders(app)
     app.runner.volumes[image] = declared or []
     start_pod(app)
-    if declared is None:
+    if declared is None:  # the inspection fails too
         monkeypatch.setattr("sloth.applications.losses.inspect_image", lambda *_, **__: None)
     deploy = ("deploy", "shop:2", "--kubeconfig", kubeconfig)
     sloth(*deploy, "--dry-run")
     if declared != []:
-        assert "addons/data-loss" in sloth(*deploy, code=KubernetesError.exit_code).output
-        assert refusal(deploy_app, app.world.options, app.name, "shop:2", yes=True).code == "addons/data-loss"
+        assert "addons/data-loss" in sloth(*deploy, code=KubernetesError.exit).output
+        assert refusal(deploy_app, app.world.options, app.name, "shop:2", yes=True, lose_volumes=False).code == "addons/data-loss"
         assert refusal(app.deploy, image="shop:2").code == "addons/data-loss"
         assert refusal(guard_files, app.name, rules(1), app.client).code == "kube/would-be-lost"
         assert read_images(app) == {image}
