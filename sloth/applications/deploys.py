@@ -2,20 +2,10 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from sloth.applications.journal import Journal
 from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed
 from sloth.catalogue.folder import name_image_version
-
-
-class Deploy(NamedTuple):
-    """A complete deploy or rollback. An earlier release left `at` and `author` empty."""
-
-    version: str
-    at: str
-    author: str
-    is_unstored: bool  # whether it has no revision in kube-system
+from sloth.model.record import Deploy
 
 
 def list_deploys(journal: Journal) -> list[Deploy]:

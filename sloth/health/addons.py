@@ -16,6 +16,7 @@ from sloth.catalogue.render import LABEL
 from sloth.health.applications.effects import mark_effects
 from sloth.health.applications.rule import check_last_deploy, check_parts, check_site, describe_health, describe_site, report_part
 from sloth.health.applications.verdict import Verdict, build_verdict
+from sloth.health.backups import find_copy_times
 from sloth.health.finding import critical, healthy, unknown
 from sloth.health.pods import NAMESPACE, locate_unready
 from sloth.health.view import ADDONS, View
@@ -91,8 +92,8 @@ def addons(view: View) -> Iterator[Finding]:
 
 def judge_applications(view: View) -> list[Verdict]:
     """Return the verdict on each installed application, from the same findings that `sloth health` lists."""
-    findings = list(addons(view))
-    return [build_verdict(view, name, findings) for name in list_applications(view.spec, view.record)]
+    findings, backups = list(addons(view)), find_copy_times(view)
+    return [build_verdict(view, name, findings, backups) for name in list_applications(view.spec, view.record)]
 
 
 def _judge(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sloth.health.tally import Tally
 from sloth.model.finding import Finding, Part
-from sloth.model.record import FailedDeploy
+from sloth.model.record import Deploy, FailedDeploy
 
 if TYPE_CHECKING:
     from sloth.applications.issuance import Issuance
@@ -64,6 +64,19 @@ class Site:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Process:
+    """The state of one workload of an application."""
+
+    role: str  # `web`, `worker`, `job` or `database`
+    name: str  # for `sloth app logs --process`: `web`, `db`, or the name of a worker or job in the spec
+    about: Part
+    image: str  # that the workload asks for, without a pinned digest
+    state: str  # `1 of 2 ready`, `no pods`, `suspended`, or the schedule of a job
+    last_run: str = ""  # of a job: `running`, `succeeded` or `failed`; empty if no run is known
+    last_run_at: str = ""  # when that run was started, in RFC 3339
+
+
+@dataclass(frozen=True, kw_only=True)
 class Observation:
     """One application beyond its workloads, which are listed with those of all addons."""
 
@@ -78,6 +91,9 @@ class Observation:
     services: Sequence[str] = ()
     jobs: Mapping[str, str] = field(default_factory=dict)  # CronJob -> its last Job if that has failed, else ""
     parts: Sequence[Part] = ()  # its workloads, and a database that it shares with other applications
+    processes: Sequence[Process] = ()  # the states of those parts
+    claims: Sequence[str] = ()  # NAMESPACE/NAME of the PVCs of those parts
+    deploys: Sequence[Deploy] = ()  # the oldest first
     archivers: Sequence[Part] = ()  # the StatefulSets among those parts whose databases run on replicas
     faults: Sequence[Finding] = ()  # of those parts, as far as the count of ready pods does not show them
     second_ingresses: Sequence[Finding] = ()

@@ -78,6 +78,16 @@ class DeployedImage:
     written: str
 
 
+@dataclass(frozen=True)
+class Deploy:
+    """A complete deploy or rollback of an application. An earlier release left `at` and `author` empty."""
+
+    version: str
+    at: str  # RFC 3339
+    author: str
+    is_unstored: bool  # whether it has no revision in kube-system
+
+
 @dataclass(frozen=True, kw_only=True)
 class FailedDeploy:
     """The last deploy of an application, if that has failed."""

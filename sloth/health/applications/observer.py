@@ -8,6 +8,7 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sloth.applications.deploys import list_deploys
 from sloth.applications.domain import name_in_traefik, name_issued_secret
 from sloth.applications.going_back import read_database
 from sloth.applications.issuance import has_issuer, read_issuance
@@ -18,6 +19,7 @@ from sloth.catalogue.render import LABEL
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_statuses
 from sloth.health.applications.parts import PartObserver, name_part
+from sloth.health.applications.processes import describe_process, list_claims
 from sloth.health.applications.rule import WARNING_DAYS
 from sloth.health.applications.second_ingress import find_second_ingresses
 from sloth.health.applications.visit import read_certificate, visit_site
@@ -62,6 +64,7 @@ class ApplicationObserver:
         listed = _index(self._client.list("ingresses", "*", labels=LABEL), deployments)
         ingresses = {name: item for name, item in listed.items() if _list_domains(item)}
         services = [each["metadata"] for each in self._client.list("services", "*", labels=LABEL)]
+        claims = self._client.list("persistentvolumeclaims", "*", labels=LABEL)
         journals = {
             (item["metadata"]["namespace"], item["metadata"]["labels"][JOURNAL_LABEL]): item
             for item in self._client.list("configmaps", "*", labels=JOURNAL_LABEL)
@@ -92,6 +95,9 @@ class ApplicationObserver:
                 jobs=jobs,
                 second_ingresses=find_second_ingresses(dict(ingresses[name]), all_ingresses) if name in ingresses else (),
                 parts=[name_part(each) for each in own],
+                processes=[describe_process(name, each, self._parts.list_runs(each)) for each in own],
+                claims=list_claims(own, claims),
+                deploys=list_deploys(journal),
                 archivers=[name_part(each) for each in own if is_replicated(dict(each))],
                 faults=self._find_faults(name, own, is_requested=bool(site and site.visit)),
                 error=error,

@@ -93,18 +93,19 @@ class PartObserver:
             hint = "sloth recover" if is_stale else f"sloth kube logs {replica} --namespace {about.namespace} --tail 20"
             yield replace(finding, hint=hint, nodes=(nodes[replica],) if nodes[replica] else ())
 
-    def _list_runs(self, cron_job: Map) -> list[Map]:
+    def list_runs(self, cron_job: Map) -> list[Map]:
+        """List the Jobs of a CronJob, the oldest first. Any other workload has none."""
         meta = cron_job["metadata"]
         own = [job for job in self._list_jobs(meta["namespace"]) if (controller(job) or {}).get("uid") == meta["uid"]]
         return sorted(own, key=lambda job: (job["metadata"]["creationTimestamp"], job["metadata"]["name"]))
 
     def _find_last_run(self, cron_job: Map) -> Map | None:
-        ended = [job for job in self._list_runs(cron_job) if read_state(job).code in ("job-failed", "job-complete")]
+        ended = [job for job in self.list_runs(cron_job) if read_state(job).code in ("job-failed", "job-complete")]
         return ended[-1] if ended else None
 
     def _check_runs(self, name: str, cron_job: Map) -> Iterator[Finding]:
         about = name_part(cron_job)
-        if seconds := measure_overrun(cron_job, self._list_runs(cron_job), self._now):
+        if seconds := measure_overrun(cron_job, self.list_runs(cron_job), self._now):
             summary = f"a run of {about.name} has not ended for {format_age(int(seconds))}, so the later runs were skipped"
             yield report_part(Severity.WARNING, name, about, summary, "hangs", code="job-still-running")
         elif (last := self._find_last_run(cron_job)) and read_state(last).code == "job-complete":

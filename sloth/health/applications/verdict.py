@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from sloth.health.observation import Observation
+from sloth.applications.domain import list_domains
+from sloth.catalogue.folder import name_image_version
+from sloth.health.observation import Observation, Process
 from sloth.health.view import View
 from sloth.model.finding import Finding, Part
+from sloth.model.record import Deploy
 from sloth.model.severity import Severity, worst
 
 _PLAIN_WORDS = {Severity.HEALTHY: "Runs", Severity.UNKNOWN: "Could not be checked"}
@@ -37,10 +40,16 @@ class Verdict:
     faults: list[Fault] = field(default_factory=list)  # the worst first
     urls: list[str] = field(default_factory=list)  # with the port of a cluster that runs on this computer
     parts: list[Part] = field(default_factory=list)  # the workloads that were judged
+    at: float = 0  # Unix seconds of the reading
+    version: str = ""  # that the site serves; the last deployed version if the site has no ready pod
+    domains: list[str] = field(default_factory=list)
+    processes: list[Process] = field(default_factory=list)  # the site, workers, jobs and database that exist
+    deploys: list[Deploy] = field(default_factory=list)  # the last complete deploys, the newest first
+    backups: dict[str, int] = field(default_factory=dict)  # NAMESPACE/NAME of a PVC -> Unix seconds of its last backup, or 0
 
 
-def build_verdict(view: View, name: str, findings: Sequence[Finding]) -> Verdict:
-    """Sum up the findings about all addons into the verdict on the application `name`."""
+def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: Mapping[str, int]) -> Verdict:
+    """Sum up the findings about all addons into the verdict on the application `name`. `backups` has all PVCs."""
     seen = view.applications.get(name, Observation())
     # A shared database is another entry of the spec, so its findings have another subject.
     own = [finding for finding in findings if finding.subject == name or finding.about in seen.parts]
@@ -48,14 +57,21 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding]) -> Verdict
     causes.sort(key=lambda finding: -finding.severity)
     first = next(iter(causes or own), None)
     severity = worst(finding.severity for finding in own)
+    entry = next(entry for entry in view.spec.addons if entry.name == name)
     return Verdict(
         name=name,
-        namespace=next(entry.namespace for entry in view.spec.addons if entry.name == name),
+        namespace=entry.namespace,
         severity=severity.word,
         words=first.brief if first and first.brief else _PLAIN_WORDS.get(severity, "Needs attention"),
         faults=[_describe_fault(cause, own) for cause in causes],
         urls=seen.site.list_urls(view.local_https_port) if seen.site else [],
         parts=list(seen.parts),
+        at=view.now,
+        version=name_image_version(seen.image) if seen.image else view.addons.get(name, ""),
+        domains=list(seen.site.domains if seen.site else list_domains(entry.values)),
+        processes=list(seen.processes),
+        deploys=list(reversed(seen.deploys)),
+        backups={claim: time for claim, time in backups.items() if claim in seen.claims},
     )
 
 

@@ -1,0 +1,55 @@
+"""Describes the workloads and PVCs of an application, for its verdict and for its page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from sloth.health.observation import Process
+from sloth.kube.workloads.verdict import count_pods, read_state
+from sloth.kube.workloads.view import Map, parts, text
+from sloth.model.finding import Part
+
+_RUN_WORDS = {"job-failed": "failed", "job-complete": "succeeded"}
+
+
+def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) -> Process:
+    """Describe a workload of the application. `runs` are the Jobs of a CronJob, the oldest first."""
+    meta, spec = workload["metadata"], workload["spec"]
+    role, name = "worker", meta["name"].removeprefix(f"{application}-")
+    if workload["kind"] == "CronJob":
+        role = "job"
+        state = "suspended" if spec.get("suspend") else f"{spec['schedule']} {spec.get('timeZone', '')}".strip()
+    else:
+        ready, wanted = count_pods(workload)
+        state = f"{ready} of {wanted} ready" if wanted else "no pods"
+    if workload["kind"] == "StatefulSet":
+        role, name = "database", "db"
+    elif meta["name"] == application:
+        role, name = "web", "web"
+    image = _get_pod_spec(workload)["containers"][0]["image"]
+    tagged = image.partition("@")[0]
+    return Process(
+        role=role,
+        name=name,
+        about=Part(workload["kind"], meta["namespace"], meta["name"]),
+        image=tagged if ":" in tagged.rpartition("/")[2] else image,
+        state=state,
+        last_run=_RUN_WORDS.get(read_state(runs[-1]).code, "running") if runs else "",
+        last_run_at=text(runs[-1]["metadata"], "creationTimestamp") if runs else "",
+    )
+
+
+def list_claims(workloads: Sequence[Map], claims: Sequence[Map]) -> list[str]:
+    """Name the PVCs among `claims` that these workloads mount, as NAMESPACE/NAME."""
+    mounted = {
+        f"{workload['metadata']['namespace']}/{volume['persistentVolumeClaim']['claimName']}"
+        for workload in workloads
+        for volume in parts(_get_pod_spec(workload), "volumes")
+        if "persistentVolumeClaim" in volume
+    }
+    return sorted(mounted & {f"{claim['metadata']['namespace']}/{claim['metadata']['name']}" for claim in claims})
+
+
+def _get_pod_spec(workload: Map) -> Map:
+    spec: Map = workload["spec"].get("jobTemplate", workload)["spec"]["template"]["spec"]
+    return spec
