@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 import msgspec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from sloth.applications.app import render_entry
 from sloth.applications.application import Application
@@ -21,6 +22,7 @@ from sloth.catalogue.render import in_namespace, labelled
 from sloth.kube.applying.history import Note, noted, selector
 from sloth.kube.applying.plan import ApplySet
 from sloth.model.spec import AddonSpec
+from sloth.testing.demo.certificate import create_certificate
 from sloth.testing.demo.shop import REGISTRY, Object, describe
 
 NAME = "store"
@@ -63,10 +65,7 @@ def list_releases(now: float, served: Collection[str]) -> list[tuple[float, list
     configuration = Configuration(application=Application.from_entry(ENTRY), workloads=workloads, digests={})
     password = {"password": "only-a-demo", "url": f"postgres://app:only-a-demo@{NAME}-db/app"}
     others = [describe("v1", "Namespace", NAME), describe("v1", "Secret", CLAIM, type="Opaque", stringData=password)]
-    certificate = dict.fromkeys(("tls.crt", "tls.key"), "only-a-demo")
-    others.append(
-        describe("v1", "Secret", f"{NAME}/{name_issued_secret(NAME)}", type="kubernetes.io/tls", stringData=certificate)
-    )
+    others.append(_describe_certificate())
     others += [item for item in objects if item["kind"] not in WORKLOADS]
     releases: list[tuple[float, list[Object]]] = []
     journal = Journal()
@@ -78,6 +77,15 @@ def list_releases(now: float, served: Collection[str]) -> list[tuple[float, list
         note = Note(when=when, why=deploy.version, author=deploy.author, done=True)
         releases.append((deploy.age, [*others, *running, _describe_journal(journal), _describe_revision(number, note)]))
     return releases
+
+
+def _describe_certificate() -> Object:
+    certificate, key = create_certificate(ENTRY.values["domain"], timedelta(days=80))
+    data = {
+        "tls.crt": certificate.public_bytes(Encoding.PEM).decode(),
+        "tls.key": key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode(),
+    }
+    return describe("v1", "Secret", f"{NAME}/{name_issued_secret(NAME)}", type="kubernetes.io/tls", stringData=data)
 
 
 def _describe_journal(journal: Journal) -> Object:

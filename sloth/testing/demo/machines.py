@@ -7,13 +7,13 @@ import json
 import math
 from collections.abc import Sequence
 from dataclasses import asdict, replace
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import cache
 
-from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from sloth.backup.recent import Recent
+from sloth.backup.state import Row
 from sloth.certificates.file import CertificateFile
 from sloth.health.addons import judge_applications
 from sloth.health.applications.verdict import Verdict
@@ -25,8 +25,9 @@ from sloth.model.finding import Part
 from sloth.model.node import Lease, Node
 from sloth.model.node import Machine as NodeMachine
 from sloth.model.record import Record
-from sloth.model.spec import ClusterSpec
+from sloth.model.spec import BackupSpec, ClusterSpec
 from sloth.testing.demo.application import DEPLOYS, ENTRY, NAME
+from sloth.testing.demo.certificate import create_certificate
 from sloth.testing.demo.cluster import Object, read_time
 from sloth.testing.demo.history import DISK, measure_disk
 from sloth.testing.demo.record import DemoRecord
@@ -53,7 +54,7 @@ def probe(now: float, record: DemoRecord, workloads: Sequence[Object]) -> bytes:
         for number, each in enumerate(MACHINES)
     ]
     facts = {each.name: Facts(values=_answer(each, now, record), asked_at=now) for each in MACHINES}
-    last_backup = {"name": record.backups[0]["name"], "taken": int(read_time(record.backups[0]["taken"]))}
+    backups = [Row(name=each["name"], taken=int(read_time(each["taken"]))) for each in record.backups]
     view = View(
         leases=leases,
         running=frozenset(facts),
@@ -64,7 +65,9 @@ def probe(now: float, record: DemoRecord, workloads: Sequence[Object]) -> bytes:
         etcd=True,
         nodes=[_describe_node(lease, number) for number, lease in enumerate(leases, 1)],
         relays=[each.name for each in _SERVERS],
-        record=Record(cluster="", backup={"last": last_backup}),
+        spec=ClusterSpec(name="", backup=BackupSpec(to="s3://demo")),
+        record=Record(cluster=""),
+        backups=Recent(rows=backups, is_elsewhere=True),
     )
     found = summarize(view, {each.name: each.region for each in MACHINES})
     return json.dumps(asdict(replace(found, applications=_judge_application(view, workloads)))).encode()
@@ -135,17 +138,12 @@ def _answer(machine: Machine, now: float, record: DemoRecord) -> dict[str, str]:
 
 @cache
 def _answer_as_server(certificate_days: int) -> dict[str, str]:
+    certificate, _ = create_certificate("kube-apiserver", timedelta(days=certificate_days, hours=12))
     numbered = list(enumerate(_SERVERS, 1))
     members = [{"ID": number, "name": each.name, "peerURLs": [f"https://{each.address}:2380"]} for number, each in numbered]
     return {
         "kube.nodes": " ".join(f"{each.name}:Ready" for each in MACHINES),
-        f"cert.{_CERTIFICATE.path}": _create_certificate(timedelta(days=certificate_days, hours=12)),
+        f"cert.{_CERTIFICATE.path}": base64.b64encode(certificate.public_bytes(Encoding.DER)).decode(),
         MEMBERS: json.dumps({"members": members}),
         STATUS: json.dumps([{"Status": {"header": {"member_id": number}, "leader": 1}} for number, _ in numbered]),
     }
-
-
-def _create_certificate(left: timedelta) -> str:
-    key, name, end = Ed25519PrivateKey.generate(), x509.Name.from_rfc4514_string("CN=kube-apiserver"), datetime.now(UTC) + left
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, end - timedelta(days=365), end)
-    return base64.b64encode(builder.sign(key, None).public_bytes(Encoding.DER)).decode()

@@ -63,7 +63,7 @@ class DemoKube(FakeKube):
         if user and (document := self._find_document(method, parts.path, body)):
             return Reply(200, json.dumps(document).encode(), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/probe":
-            from sloth.testing.demo import machines  # its certificate library would delay the start
+            from sloth.testing.demo import machines  # the health rules would delay the start
 
             with self.cluster.lock:
                 workloads = [item for kind in ("Deployment", "StatefulSet") for item in self.cluster.find(kind, application.NAME)]
