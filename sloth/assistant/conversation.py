@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from sloth.assistant.answer import Answer
 from sloth.assistant.english.grammar import Request, understand
 from sloth.assistant.english.rules import RULES
+from sloth.assistant.intents.applications import answer_about_applications
 from sloth.assistant.intents.choices import UnreadError, list_readings
 from sloth.assistant.intents.complaints import answer_complaint, is_misread_order
 from sloth.assistant.intents.mentions import Mentions, find_mentions
@@ -28,6 +29,7 @@ Use = Literal["both", "intents", "model"]
 LONGEST = 8000  # characters of a question
 _SHORT_SENTENCE = 8  # words; in a longer one, a word that the rules leave over is seldom a name
 _KEPT_MESSAGES = 200
+_NO_REQUEST = Request("")
 _AS_PULL_REQUEST = re.compile(r"\b(?:as|in|via|by|with) (?:an? )?(?:(?:pull|merge)[ -]request|pr|mr)[.!?]?$", re.IGNORECASE)
 
 
@@ -46,25 +48,29 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
         raise UsageError("assistant/not-understood", f"a question has at most {LONGEST} characters", hint="sloth ask help")
     failure = None
     words, for_git = _AS_PULL_REQUEST.subn("", text.strip())
-    if use != "model" and (request := _understand(words, memory)):
+    request = _understand(words, memory) or _NO_REQUEST
+    if use != "model":
         try:
             answer = await _answer(scope, words, request, memory)
         except NotUnderstoodError:
             pass
         except UsageError as error:
-            if error.code != "assistant/unknown-name" or request.changes or error.detail:
+            if error.code != "assistant/unknown-name" or request.changes:
                 raise
-            failure = error  # no name is near, so it may have been none: `what is a mesh`
+            failure = error  # the word may have been no name: `what is a mesh`
         else:
             yield _offer_pull_requests(answer) if for_git else answer
             return
     from sloth.assistant.model.settings import find_model  # intents need no HTTP client
 
-    if not (model := await find_model(scope) if use != "intents" else None):
+    has_similar_names = failure and failure.detail
+    if not (model := await find_model(scope) if use != "intents" and not has_similar_names else None):
         if use == "model":
             hint = "set SLOTH_MODEL_URL and SLOTH_MODEL, or spec.assistant.model"
             raise UsageError("assistant/not-understood", "no model is set up", hint=hint)
-        yield await _answer_without_rule(scope, text, memory, failure)
+        question = Question(scope, request, memory.subject, text=text)
+        guess = await answer_about_applications(question, may_guess=True)
+        yield _conclude(question, guess, memory) if guess else await _answer_without_rule(scope, text, memory, failure)
         return
     from sloth.assistant.model.chat import ModelChat
 
@@ -76,6 +82,8 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
 
 async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure: UsageError | None) -> Answer:
     """Diagnose a complaint, and refuse all else with its readings. `failure` is about a word that was taken for a name."""
+    if failure and failure.detail:
+        raise failure
     try:
         mentions = await find_mentions(scope, text)
     except UsageError:
@@ -115,20 +123,29 @@ def _understand(text: str, memory: Memory) -> Request | None:
 
 
 async def _answer(scope: Scope, text: str, request: Request, memory: Memory) -> Answer:
-    if request.intent in OF_WHOLE_CLUSTER and request.namespace not in ("", "*"):
-        raise NotUnderstoodError
     question = Question(scope, request, memory.subject, text=text)
+    is_for_model = not request.intent and memory.messages and not memory.question  # the model has answered last
     try:
-        answer = await INTENTS[request.intent](question)
+        answer = None if is_for_model else await answer_about_applications(question, may_guess=False)
+        if not answer:
+            if not request.intent or (request.intent in OF_WHOLE_CLUSTER and request.namespace not in ("", "*")):
+                raise NotUnderstoodError
+            answer = await INTENTS[request.intent](question)
     except UsageError as error:
         # After a name that was not found, `it` must not mean the object before.
         memory.subject = "" if error.code.endswith("-name") else question.subject
         raise
-    memory.subject = question.subject
-    if not memory.question or understand(text, RULES) == request:
+    if understand(text, RULES) == request:
         memory.question = text
+    return _conclude(question, answer, memory)
+
+
+def _conclude(question: Question, answer: Answer, memory: Memory) -> Answer:
+    """Remember the subject, and put the notes before the answer."""
+    memory.subject, memory.question = question.subject, memory.question or question.text
     # Never the answer itself: it may have logs and values that the model may not see.
     said = f"(answered by sloth itself{f', about {question.subject}' if question.subject else ''})"
+    intent = question.request.intent or answer.kind
     if len(memory.messages) < _KEPT_MESSAGES:
-        memory.messages += [{"role": "user", "content": f"({request.intent})"}, {"role": "assistant", "content": said}]
+        memory.messages += [{"role": "user", "content": f"({intent})"}, {"role": "assistant", "content": said}]
     return replace(answer, text=printable("\n".join(filter(None, (*question.notes, answer.text))), lines=True))

@@ -12,6 +12,7 @@ from sloth.assistant.answer import Answer
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.health.logs.error_lines import is_error
+from sloth.kube.api import selector_text
 from sloth.kube.workloads.log_lines import LogLine, LogOptions
 from sloth.kube.workloads.times import when
 from sloth.model.durations import parse_duration
@@ -63,7 +64,12 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
     `hide` masks a log before it is searched. Else a match would tell, letter by letter, what a mask hides.
     """
     place, tail = namespace or scope.namespace or None, min(search.tail, MOST_LINES)
-    sources = await scope.client.log_sources(what, LogOptions(search.container, previous=search.previous), place)
+    labels = ""
+    if what.startswith("cronjob"):  # it has no selector, but the pods of its runs have the labels of its template
+        job = (await scope.client.get("cronjobs", what.partition("/")[2], place))["spec"]["jobTemplate"]
+        labels = selector_text({"matchLabels": job["spec"]["template"].get("metadata", {}).get("labels", {})})
+    options = LogOptions(search.container, previous=search.previous)
+    sources = await scope.client.log_sources("" if labels else what, options, place, labels=labels)
     wanted = MOST_SEARCHED if search.filters else tail
     found, parts = [], []
     for source in sources[:MOST_LOGS]:

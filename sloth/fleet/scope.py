@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from sloth.fleet.actor import OWNER, Actor
 from sloth.fleet.manager import ClusterManager
 from sloth.fleet.sources import ClusterInfo, Source
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
+
+if TYPE_CHECKING:
+    from sloth.health.applications.verdict import Verdict
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -22,6 +26,8 @@ class Scope:
     options: Options
     actor: Actor = OWNER
     namespace: str = ""
+    # The web server's shared health check, for a user who may get health but not reach the nodes. None without that right.
+    read_shared_verdicts: Callable[[], Awaitable[list[Verdict] | None]] | None = None
 
     @property
     def reaches_nodes(self) -> bool:

@@ -34,10 +34,11 @@ async def examine_applications(reader: Reader, items: Sequence[Object]) -> list[
             f"the application {verdict.name} ({each.summary})" for each in verdict.faults if each.severity == "unknown"
         ]
     faults = [fault for verdict in reader.verdicts for fault in verdict.faults if fault.code in _TRACED]
-    return [_locate(fault.about) for fault in faults if fault.about]
+    return [locate(fault.about) for fault in faults if fault.about]
 
 
-def _locate(part: Part) -> Target:
+def locate(part: Part) -> Target:
+    """Return the part as the object of a question."""
     resource = find_builtin(part.kind)
     return Target(resource.full_name if resource else part.kind, part.namespace, part.name)
 

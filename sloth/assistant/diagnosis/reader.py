@@ -335,9 +335,6 @@ class Reader:
 
     async def read_verdicts(self) -> builtins.list[Verdict]:
         """Return the verdict of `sloth health` on each application, where the user may run that."""
-        if not self.scope.reaches_nodes:
-            self.notes.append("No request was sent to the application: that needs the cluster's state.")
-            return []
 
         def read() -> builtins.list[Verdict]:
             from sloth.assistant.diagnosis.machines import read_verdicts  # slow to import
@@ -345,10 +342,14 @@ class Reader:
             return read_verdicts(self.scope.options)
 
         try:
-            return await self.once("verdicts", lambda: wait_for_machines(read))
+            if self.scope.reaches_nodes:
+                return await self.once("verdicts", lambda: wait_for_machines(read))
+            if self.scope.read_shared_verdicts and (shared := await self.scope.read_shared_verdicts()) is not None:
+                return shared
+            self.notes.append("No request was sent to the application: that needs the cluster's state.")
         except SlothError as error:
             self.gaps.append(f"the application ({error.summary})")
-            return []
+        return []
 
     async def _find(self, kind: str) -> Resource:
         return find_builtin(kind) or await self.client.resource(kind)

@@ -9,14 +9,14 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from difflib import get_close_matches
-from functools import cache
+from functools import cache, lru_cache
 from typing import Literal
 
 from sloth.assistant.english.words import SPACE, correct, simplify, split_namespace
 
 LONGEST, _MOST_WORDS = 500, 40
-_GLUE = "the|my|our|of|for|on|in|please|named|called"
-_ASKING = (
+GLUE = "the|my|our|of|for|on|in|please|named|called"
+ASKING = (
     "a|an|any|all|some|me|us|i|we|you|am|is|are|was|were|be|been|being|do|does|did|has|have|had|can|will|would|there|here|what|which"
     "|how|show|list|get|give|display|print|see|view|check|look|at|about|to|from|with|cluster|current|currently|so|much|many|got|this"
 )
@@ -60,6 +60,7 @@ class Request:
     changes: bool = False
     unsure: bool = False
     kind: str = ""
+    is_corrected: bool = field(default=False, compare=False)  # a word was taken for a typo
 
 
 def understand(text: str, rules: Sequence[Rule]) -> Request | None:
@@ -75,7 +76,7 @@ def understand(text: str, rules: Sequence[Rule]) -> Request | None:
     singly = [[*words[:at], word, *words[at + 1 :]] for at, word in enumerate(corrected) if word != words[at]]
     for variant in [*singly[:8], corrected] if singly else []:
         if (request := _match_all(simplify(" ".join(variant)), rules)) and not request.unsure:
-            return request
+            return replace(request, is_corrected=True)
     return best
 
 
@@ -105,14 +106,14 @@ def _match_all(text: str, rules: Sequence[Rule]) -> Request | None:
 def _match(text: str, namespace: str, rule: Rule) -> Request | None:
     values: dict[str, str] = {}
     for pattern in rule.needs:
-        if not (found := _compile(pattern).search(text)) or not _keep_values(values, found):
+        if not (found := compile_words(pattern).search(text)) or not _keep_values(values, found):
             return None
         text = f"{text[: found.start()]}~{text[found.end() :]}"  # so that no phrase is found across the gap
     for pattern in rule.takes:
-        if not all(_keep_values(values, each) for each in _compile(pattern).finditer(text)):
+        if not all(_keep_values(values, each) for each in compile_words(pattern).finditer(text)):
             return None
-        text = _compile(pattern).sub("~", text)
-    text = _compile(_GLUE if rule.changes else f"{_GLUE}|{_ASKING}").sub("~", text)
+        text = compile_words(pattern).sub("~", text)
+    text = compile_words(GLUE if rule.changes else f"{GLUE}|{ASKING}").sub("~", text)
     left = [word for word in f"{values.pop('name', '')} {text}".lower().split() if word != "~"]
     return _add_name(Request(rule.intent, "", namespace, values, rule.changes), left, rule)
 
@@ -155,8 +156,9 @@ def restore_spaces(value: str) -> str:
     return value.replace(SPACE, " ")
 
 
-@cache
-def _compile(pattern: str) -> re.Pattern[str]:
+@lru_cache(maxsize=1024)
+def compile_words(pattern: str) -> re.Pattern[str]:
+    """Compile a pattern that matches only whole words."""
     return re.compile(rf"(?<!\S)(?:{pattern})(?!\S)", re.IGNORECASE)
 
 

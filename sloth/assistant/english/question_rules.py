@@ -117,9 +117,9 @@ QUESTIONS = (
         "changed",
         (
             "changed|changes|(?<=who )(?:deleted|scaled|restarted)|history|timeline|revisions|deployed|modified"
-            "|what happened(?! to)|(?<=thing )change|(?<=anyone )change|(?<=someone )change|what is new",
+            r"|what happened(?! to\b)|(?<=thing )change|(?<=anyone )change|(?<=someone )change|what is new",
         ),
-        (_SINCE, "who|recent|recently|lately|last|latest|(?:any|some)(?:thing|one)|rollout|just|before it broke"),
+        (_SINCE, "who|when|recent|recently|lately|last|latest|(?:any|some)(?:thing|one)|rollout|just|before it broke"),
     ),
     Rule(
         "backups",

@@ -15,6 +15,10 @@ EXAMPLES = {
         "how many more of web fit", "who can delete secrets in shop", "which versions run", "when do the certificates expire",
         "list backups", "which plans are waiting",
     ),
+    "Ask about an application": (
+        "list applications", "is the site up", "which version is running", "when was shop last deployed", "is the database ok",
+        "logs of the worker", "when was the last backup",
+    ),
     "Get a plan": (
         "fix web", "scale web to 5", "restart web", "roll back web", "set the image of web to nginx:1.27",
         "set LOG_LEVEL=debug on web", "set the memory limit of web to 512Mi", "autoscale web between 2 and 10",

@@ -46,10 +46,21 @@ def is_misread_order(text: str, request: Request) -> bool:
     return verb[0] in request.words.split() or (verb[0], request.intent) == ("upgrade", "versions")
 
 
+def starts_with_order(text: str) -> bool:
+    """Return whether a clause begins with a verb that asks for a change, or that forbids a change."""
+    return any(_ORDER.match(simplify(clause).lower().removeprefix("do not ")) for clause in split_clauses(text))
+
+
+def reports_trouble(text: str) -> bool:
+    """Return whether the text describes a fault, and does not ask for a fact."""
+    plain = simplify(text).lower()
+    return bool(_TROUBLE.search(plain)) and not (_QUESTION.match(plain) or _OTHER_QUESTION.match(plain))
+
+
 def _has_order(text: str, mentions: Mentions) -> bool:
     """Who asks for a cause uses verbs to describe it, so there only the first word of a clause counts."""
     plain = simplify(text).lower()
-    if _LIMITED_FIX.search(plain) or any(_ORDER.match(simplify(clause).lower()) for clause in split_clauses(text)):
+    if _LIMITED_FIX.search(plain) or starts_with_order(text):
         return True
     names = {target.name for target in mentions.targets}
     return not _ASKS_CAUSE.search(plain) and any(verb not in names for verb in _ORDER.findall(plain))

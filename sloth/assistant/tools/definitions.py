@@ -10,6 +10,7 @@ from msgspec import Meta
 
 from sloth.assistant import insights, reading
 from sloth.assistant.answer import Answer
+from sloth.assistant.applications import describe_applications, list_applications
 from sloth.assistant.diagnosis.explain import explain
 from sloth.assistant.drift import find_drift
 from sloth.assistant.english.grammar import Request
@@ -128,6 +129,17 @@ async def health(access: Access) -> Answer:
     answer = await reading.health(access.scope)
     verdict, *rows = answer.text.splitlines()  # the end of a long result is cut off
     return replace(answer, text="\n".join([verdict, "Not checked: workloads and custom objects. The tool why does that.", *rows]))
+
+
+@_offer
+async def applications(access: Access, name: str = "") -> Answer:
+    """The user's applications: health, domains, version, deploys, workers, jobs, database, backups. name: or a domain."""
+    known = await list_applications(access.scope)
+    chosen = [app for app in known if name in ("", app.name, *app.domains)]
+    if not chosen:
+        names = ", ".join(app.name for app in known) or "none"
+        return Answer(kind="applications", text=f"No such application. The applications are: {names}", data=[])
+    return await describe_applications(access.scope, chosen, "details" if name else "summary")
 
 
 @_offer

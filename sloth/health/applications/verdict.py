@@ -43,6 +43,7 @@ class Verdict:
     at: float = 0  # Unix seconds of the reading
     version: str = ""  # that the site serves; the last deployed version if the site has no ready pod
     domains: list[str] = field(default_factory=list)
+    certificate_expires: float = 0  # Unix seconds; 0 if the site has served no certificate
     processes: list[Process] = field(default_factory=list)  # the site, workers, jobs and database that exist
     deploys: list[Deploy] = field(default_factory=list)  # the last complete deploys, the newest first
     backups: dict[str, int] = field(default_factory=dict)  # NAMESPACE/NAME of a PVC -> Unix seconds of its last backup, or 0
@@ -58,6 +59,7 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
     first = next(iter(causes or own), None)
     severity = worst(finding.severity for finding in own)
     entry = next(entry for entry in view.spec.addons if entry.name == name)
+    served = seen.site.visit.certificate if seen.site and seen.site.visit else None
     return Verdict(
         name=name,
         namespace=entry.namespace,
@@ -69,6 +71,7 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
         at=view.now,
         version=name_image_version(seen.image) if seen.image else view.addons.get(name, ""),
         domains=list(seen.site.domains if seen.site else list_domains(entry.values)),
+        certificate_expires=served.expires if served else 0,
         processes=list(seen.processes),
         deploys=list(reversed(seen.deploys)),
         backups={claim: time for claim, time in backups.items() if claim in seen.claims},

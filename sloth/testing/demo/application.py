@@ -27,6 +27,7 @@ from sloth.testing.demo.shop import REGISTRY, Object, describe
 
 NAME = "store"
 CLAIM = f"{NAME}/{NAME}-db"
+CERTIFICATE_LIFETIME = timedelta(days=80)
 _VALUES = {
     "image": f"{REGISTRY}/{NAME}:1.4.0",
     "port": 8000,
@@ -80,7 +81,7 @@ def list_releases(now: float, served: Collection[str]) -> list[tuple[float, list
 
 
 def _describe_certificate() -> Object:
-    certificate, key = create_certificate(ENTRY.values["domain"], timedelta(days=80))
+    certificate, key = create_certificate(ENTRY.values["domain"], CERTIFICATE_LIFETIME)
     data = {
         "tls.crt": certificate.public_bytes(Encoding.PEM).decode(),
         "tls.key": key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode(),

@@ -26,7 +26,7 @@ from sloth.model.node import Lease, Node
 from sloth.model.node import Machine as NodeMachine
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec
-from sloth.testing.demo.application import DEPLOYS, ENTRY, NAME
+from sloth.testing.demo.application import CERTIFICATE_LIFETIME, CLAIM, DEPLOYS, ENTRY, NAME
 from sloth.testing.demo.certificate import create_certificate
 from sloth.testing.demo.cluster import Object, read_time
 from sloth.testing.demo.history import DISK, measure_disk
@@ -86,7 +86,9 @@ def _judge_application(view: View, workloads: Sequence[Object]) -> list[Verdict]
         addons=installed,
         applications={NAME: _observe_application(workloads)},
     )
-    return judge_applications(with_application)
+    # The demo has neither the files of volume backups nor a TLS server from which these facts could be read.
+    backups, expires = {CLAIM: max(row.taken for row in view.backups.rows)}, view.now + CERTIFICATE_LIFETIME.total_seconds()
+    return [replace(each, backups=backups, certificate_expires=expires) for each in judge_applications(with_application)]
 
 
 def _print_workload(item: Object) -> str:

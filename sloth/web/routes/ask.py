@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from dataclasses import replace
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
-from fastapi import APIRouter, Request
+from fastapi import APIRouter, Depends, Request
 from pydantic import BaseModel, Field
 
 from sloth.assistant.answer import Answer
@@ -24,10 +24,12 @@ from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import Scope
 from sloth.fleet.timeline import Reference
+from sloth.health.applications.verdict import Verdict
 from sloth.terminal.json_view import data_of
 from sloth.web.depends import CallerDep, ScopeDep, limit_rate
 from sloth.web.failures import describe
 from sloth.web.findings import ShownFinding, link_finding, locate_subject, show_cause
+from sloth.web.overview.sources import SourcesDep
 from sloth.web.routes.watches import EventStream, encode_event
 
 router = APIRouter(prefix="/clusters/{cluster}/ask", tags=["assistant"])
@@ -73,6 +75,19 @@ class PlannedFix(BaseModel):
     plan: Plan | None = None
 
 
+async def _share_verdicts(scope: ScopeDep, sources: SourcesDep) -> Scope:
+    """Give the assistant the verdicts that the caller sees on the pages."""
+
+    async def read() -> list[Verdict] | None:
+        is_offered = sources.has_machines and await sources.may_probe()
+        return list((await sources.await_probe()).applications) if is_offered else None
+
+    return replace(scope, read_shared_verdicts=read)
+
+
+AskingScopeDep = Annotated[Scope, Depends(_share_verdicts)]
+
+
 def _present(answer: Answer, memory: Memory) -> Answered:
     data = msgspec.to_builtins(answer.data)
     answered = Answered(kind=answer.kind, text=answer.text, data=data, plans=list(answer.plans), memory=memory)
@@ -86,7 +101,7 @@ def _present(answer: Answer, memory: Memory) -> Answered:
 
 
 @router.post("")
-async def ask_question(request: Request, caller: CallerDep, scope: ScopeDep, asking: Asking) -> Answered:
+async def ask_question(request: Request, caller: CallerDep, scope: AskingScopeDep, asking: Asking) -> Answered:
     """Answer a question, using your permissions. Changes nothing: any proposed change waits for your approval."""
     limit_rate(request, _RATE, "ask", caller.name)
     answers = [piece async for piece in ask(scope, asking.text, asking.memory, asking.use) if isinstance(piece, Answer)]
@@ -94,7 +109,7 @@ async def ask_question(request: Request, caller: CallerDep, scope: ScopeDep, ask
 
 
 @router.post("/fix")
-async def plan_fix(request: Request, caller: CallerDep, scope: ScopeDep, wanted: WantedFix) -> PlannedFix:
+async def plan_fix(request: Request, caller: CallerDep, scope: AskingScopeDep, wanted: WantedFix) -> PlannedFix:
     """Diagnose a finding again, with probes, and propose a fix. The plan waits for your approval."""
     limit_rate(request, _RATE, "ask", caller.name)
     # A cause in a quota or a policy is found only from the workload that suffers.
@@ -127,7 +142,7 @@ async def _diagnose_origin(scope: Scope, origin: Reference | None) -> Report:
 
 
 @router.post("/stream", response_class=EventStream)
-async def stream_answer(request: Request, caller: CallerDep, scope: ScopeDep, asking: Asking) -> EventStream:
+async def stream_answer(request: Request, caller: CallerDep, scope: AskingScopeDep, asking: Asking) -> EventStream:
     """Answer a question like `ask`, and stream the answer as server-sent events.
 
     A `TEXT` event contains a piece of the model's `text`. A `TOOL` event contains the `name` and `arguments` of a tool call. The

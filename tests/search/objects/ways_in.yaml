@@ -141,7 +141,7 @@
     kube logs, kube rollout history, kube rollout status, kube top, kube validate, kube version, kube wait, kube whoami]
   routes: [add_cluster, forget_cluster, create_ticket, create_token, revoke_token, log_in, log_out, live, draft_spec, validate_spec,
     validate_spec_edit, publish_plan, publish_proposal, publish_run, reject_proposal]
-  tools: [changes, cost, count_fitting, describe, drift, events, health, logs, look, simulate_failure, top, who_can]
+  tools: [applications, changes, cost, count_fitting, describe, drift, events, health, logs, look, simulate_failure, top, who_can]
 - reason: They use a method of the same name on something else.
   modules: [cli/kube/verbs/config, gitops/mend_files, micro/brokers/queue_group, micro/outbox,
     micro/client/pool, micro/gateway/pilot, runtime/context]

@@ -64,6 +64,7 @@ def test_no_tool_shows_a_mark(marks, kube, client, namespace, crash, tmp_path):
         calls[f"logs {how}"] = {"name": f"log-{how}", "lines": 500, **here}
         calls[f"logs {how} by pattern"] = {"name": f"log-{how}", "pattern": "a|e", **here}
     calls["changes"] = here
+    calls["applications"] = {}
     calls["describe pod"] = {"kind": "pod", "name": "log-plain", **here}
     for name, text in marks.plant_texts("event", ["plain"]).items():
         about = {"kind": "Pod", "name": "mailer", **here}

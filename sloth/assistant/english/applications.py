@@ -1,0 +1,88 @@
+"""Recognizes the applications, the parts and the topic of a question by their words, in any order."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from sloth.assistant.english.grammar import ASKING, GLUE, compile_words
+from sloth.assistant.english.question_rules import BROKEN
+from sloth.assistant.english.words import simplify
+from sloth.health.applications.verdict import Verdict
+
+# The earlier topic wins: `did the backup fail` is about backups.
+_TOPICS = {
+    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?",
+    "backups": r"back-?ups?|back(?:ed|ing)? up|snapshots?|restor\w+|(?:my|our) data",
+    "certificate": "certs?|certificates?|ssl|tls|https",
+    "versions": r"versions?|(?:re)?deploy(?:s|ed|ing)?(?: history)?|(?:last|latest|recent|the|my) deployment|deployment history"
+    r"|release[sd]?|ship(?:ped)?|push(?:ed)?|roll(?:ed)?[ -]?(?:back|out)|revert|updated?|build|commit|(?:went|go|is) live$",
+    "describe": "env|environment|variables?|vars?|settings",
+    "top": "memory|ram|cpu|usage|resources|load|top",
+    "address": "urls?|domains?|address(?:es)?|links?|hostnames?",
+    "processes": "replicas?|instances?|copies|processes|parts|restart",
+    "why": f"why|{BROKEN}|offline|up|online|reachable|respond(?:s|ing)?",
+    "summary": "status|state|summary|overview|info|health|healthy|ok|okay|fine|good|alive|live|work(?:s|ing)?|doing",
+}
+_ROLES = {
+    "worker": "(?:background )?workers?|queues?|background",
+    "job": "(?:cron ?)?jobs?|crons?|schedule[ds]?|nightly|tasks?",
+    "database": "databases?|dbs?|postgres(?:ql)?|p?sql",
+    "web": "(?:web ?)?sites?|(?:web ?)?apps?|applications?|homepage",
+}
+_FILLERS = (
+    f"{GLUE}|{ASKING}|it|its|that|when|who|where|last|latest|newest|recent(?:ly)?|previous|next|today|tonight|yesterday|night"
+    "|overnight|morning|week|time|ago|still|yet|ever|run|runs|running|ran|succeed(?:ed)?|successful(?:ly)?|finish(?:ed)?|go|went"
+    r"|through|out|use[sd]?|using|often|long|old|expires?|valid|safe|prod|production|(?:any|every)thing|new"
+)
+_CLUSTER = "cluster|kubernetes|k8s|kubelet|etcd|nodes?|machines?|namespaces?|control plane"
+
+
+@dataclass(frozen=True)
+class Recognized:
+    """`applications` are those that the text names, also by a domain or by the name of one of their `processes`."""
+
+    applications: Sequence[Verdict]
+    processes: Sequence[str]
+    roles: Sequence[str]
+    topic: str
+    role_words: Sequence[str]  # each may also be the name of another object
+    unknown: Sequence[str]
+    is_about_cluster: bool
+
+
+def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
+    """Take names, topics and roles out of the text, and keep the words that remain."""
+    rest = re.sub(r"https?://([^\s/:]+)\S*", r"\1", simplify(text).lower())
+
+    def take(pattern: str) -> list[str]:
+        nonlocal rest
+        found = [each[0] for each in compile_words(pattern).finditer(rest)]
+        rest = compile_words(pattern).sub("~", rest)
+        return found
+
+    named = [app for app in known if take("|".join(map(re.escape, (app.name, f"{app.namespace}/{app.name}", *app.domains))))]
+    parts = [(app, process) for app in named or known for process in app.processes if process.role != "web"]
+    parts = [(app, process) for app, process in parts if re.search(_spell(process.about.name, process.name), rest)]
+    for _, process in parts:
+        take(_spell(process.about.name, process.name))
+    topics = [topic for topic, pattern in _TOPICS.items() if take(pattern)]
+    roles = {role: words for role, pattern in _ROLES.items() if (words := take(pattern))}
+    is_about_cluster = bool(compile_words(_CLUSTER).search(rest))
+    take(_FILLERS)
+    return Recognized(
+        applications=named or [app for app in known if any(app is owner for owner, _ in parts)],
+        processes=[process.about.name for _, process in parts],
+        roles=list(roles),
+        topic=next(iter(topics), ""),
+        role_words=[word for words in roles.values() for word in words],
+        unknown=[word for word in rest.split() if word != "~"],
+        is_about_cluster=is_about_cluster,
+    )
+
+
+def _spell(workload: str, process: str) -> str:
+    """Return the pattern of a part's names, such as `emails` for `mail`. Every database is `db`, which is a role."""
+    names = re.escape(workload) if process == "db" else f"{re.escape(workload)}|e?{re.escape(process.removesuffix('s'))}(?:s|er)?"
+    return rf"(?<!\S)(?:{names})(?!\S)"

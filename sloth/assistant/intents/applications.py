@@ -1,0 +1,124 @@
+"""Decides whether a question is about an application, and answers from the verdict or with the intent for the right part."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from sloth.assistant.answer import Answer
+from sloth.assistant.applications import describe_applications, list_applications, select_processes
+from sloth.assistant.diagnosis.applications import locate
+from sloth.assistant.english.applications import Recognized, recognize
+from sloth.assistant.english.grammar import LONGEST, Request
+from sloth.assistant.intents.complaints import reports_trouble, starts_with_order
+from sloth.assistant.intents.mentions import find_mentions
+from sloth.assistant.intents.question import Question
+from sloth.assistant.intents.table import INTENTS
+from sloth.assistant.names import Target
+from sloth.errors import SlothError, UsageError
+from sloth.health.applications.verdict import Verdict
+from sloth.health.observation import Process
+
+_OF_ONE_PART = ("logs", "describe", "top", "why", "pods", "events", "changed", "cost", "fit", "forecast", "suggest", "images")
+_OF_CLUSTER = ("versions", "backups", "certificates", "changed", "show", "health", "why")
+_CLUSTER_KINDS = ("workers", "jobs", "cronjobs")
+_DEFINITION = re.compile("what (?:is|are) an? ", re.IGNORECASE)
+_TITLES = {"describe": "settings", "top": "CPU and memory", "why": "diagnosis", "processes": "parts"}
+
+
+async def answer_about_applications(question: Question, *, may_guess: bool) -> Answer | None:
+    """Return None if the question is about something else. Unless it `may_guess`, all words must be known. Raises SlothError."""
+    request, text = question.request, question.text
+    if request.changes or len(text) > LONGEST or starts_with_order(text) or not (may_guess or _is_worth_reading(request, text)):
+        return None
+    try:
+        known = [app for app in await list_applications(question.scope) if request.namespace in ("", "*", app.namespace)]
+        found = recognize(text, known)
+        if not known or not await _is_about_application(question, found, known, may_guess=may_guess):
+            return None
+    except SlothError:  # the other intents work without the API server, or report its failure
+        return None
+    is_plural = any(word.endswith("s") for word in found.role_words)
+    apps = found.applications or (() if is_plural else _recall(question, known)) or known
+    parts = found.processes or [role for role in found.roles if role != "web"]
+    processes = [each for app in apps for each in select_processes(app, parts or ["web"])]
+    topic = "why" if may_guess and reports_trouble(text) else _choose_topic(request, found)
+    if topic in ("", "summary") or not _fits(topic, processes):
+        topic = "processes" if parts else "summary"
+    if may_guess:
+        title = " and ".join(parts) if topic == "processes" and parts else _TITLES.get(topic, topic)
+        lead = "sloth has no closer answer than" if topic == "summary" else "This is taken as:"
+        question.notes += (f"{lead} the {title} of {', '.join(app.name for app in apps)}.",)
+    workloads = [locate(each.about) for each in processes]
+    if topic in _OF_ONE_PART:
+        return await _ask_about_workload(question, topic, workloads)
+    answer = await describe_applications(question.scope, apps, topic, parts)
+    may_mean_cluster = request.words in _CLUSTER_KINDS or not (request.words or found.applications)
+    if may_mean_cluster and request.intent in _OF_CLUSTER and not may_guess:
+        with suppress(UsageError):  # `which version` may also mean Kubernetes, so both are answered
+            whole = await INTENTS[request.intent](replace(question, notes=()))
+            return replace(whole, text=f"{answer.text}\n\nIn the whole cluster:\n{whole.text}")
+    question.subject = ""
+    if len(workloads) == 1:
+        question.remember(workloads[0])
+    return answer
+
+
+def _recall(question: Question, known: Sequence[Verdict]) -> list[Verdict]:
+    """Return the application whose site the conversation is about, if any."""
+    return [app for app in known if question.subject == f"deployments.apps/{app.name} in {app.namespace}"]
+
+
+def _is_worth_reading(request: Request, text: str) -> bool:
+    """Spare the requests for a sentence that a rule explains, and that has no word for an application or its topics."""
+    if request.intent not in ("", *_OF_ONE_PART, *_OF_CLUSTER) or _DEFINITION.match(text):
+        return False
+    found = recognize(text, ())
+    return request.intent in ("", "show") or bool(found.roles) or found.topic not in ("", "why", "summary", "top", "describe")
+
+
+async def _is_about_application(question: Question, found: Recognized, known: Sequence[Verdict], *, may_guess: bool) -> bool:
+    request = question.request
+    unexplained = [word for word in found.unknown if not request.intent or word in request.words.split()]
+    is_named = bool(found.applications)
+    if (unexplained and not may_guess) or (found.is_about_cluster and not is_named):
+        return False
+    if not (is_named or found.roles):
+        has_other_name = unexplained and request.intent and not request.unsure
+        means_subject = found.topic in _OF_ONE_PART or re.search(r"\bits?\b", question.text)
+        has_other_subject = means_subject and question.subject and not _recall(question, known)
+        if found.topic in ("", "why", "summary", "top") or has_other_name or has_other_subject:
+            return False
+    if is_named and not unexplained:
+        return True
+    mentions = await find_mentions(question.scope, " ".join([*unexplained, *(() if is_named else found.role_words)]))
+    own = {(each.about.namespace, each.about.name) for app in known for each in app.processes}
+    others = [each for meanings in mentions.objects for each in meanings if (each.namespace, each.name) not in own]
+    return not others and not set(mentions.namespaces).intersection(unexplained)
+
+
+def _choose_topic(request: Request, found: Recognized) -> str:
+    if found.topic in ("versions", "backups", "certificate", "address"):
+        return found.topic
+    # The rules take `uses` for a question about load, and `sent` for a typo of `spent`.
+    is_reliable = request.intent in _OF_ONE_PART and request.intent not in ("why", "top") and not request.is_corrected
+    return request.intent if is_reliable else found.topic
+
+
+def _fits(topic: str, processes: Sequence[Process]) -> bool:
+    """Return False if the states of the parts say more: for a diagnosis of several parts, or the log of a job without a run."""
+    if topic == "why":
+        return len(processes) == 1 and processes[0].role != "job"
+    return topic not in _OF_ONE_PART or any(each.role != "job" or each.last_run or topic != "logs" for each in processes)
+
+
+async def _ask_about_workload(question: Question, intent: str, workloads: Sequence[Target]) -> Answer:
+    """Hand the question to the intent for one workload. Raises SlothError."""
+    if len(workloads) > 1:
+        summary, hint = f"the question may mean {len(workloads)} workloads", f"name one, such as {workloads[0].name}"
+        raise UsageError("assistant/ambiguous-name", summary, detail="\n".join(map(str, workloads)), hint=hint)
+    question.remember(workloads[0])
+    question.request = Request(intent, "it", values=question.request.values if question.request.intent == intent else {})
+    return await INTENTS[intent](question)
