@@ -113,7 +113,7 @@ def _present_upgrade(data: dict[str, Any]) -> PlanView:
     order = [
         PlanRow(action="run", what="take an etcd snapshot"),
         *([PlanRow(action="change", what=etcd["text"], on=", ".join(servers))] if etcd.get("route") else []),
-        PlanRow(action="change", what="upgrade control-plane nodes, one by one", on=", ".join(servers)),
+        *([PlanRow(action="change", what="upgrade control-plane nodes, one by one", on=", ".join(servers))] if servers else []),
         *(PlanRow(action="change", what="drain and upgrade workers", on=", ".join(batch)) for batch in batches),
     ]
     if "managed" in data:

@@ -26,7 +26,7 @@ from sloth.operations.upgrade.look import Inspection
 from sloth.operations.upgrade.managed_actions import plan_managed, upgrade_managed
 from sloth.operations.upgrade.order import describe_order
 from sloth.operations.upgrade.phase_begin import check, refuse
-from sloth.operations.upgrade.phase_look import kubectl, read_inspection, require_upgrades
+from sloth.operations.upgrade.phase_look import kubectl, read_inspection, require_upgrades, runs_target
 from sloth.operations.upgrade.phase_outage import PredictUpgrade, group_workers
 from sloth.operations.upgrade.target import proposed, target
 from sloth.phases.rolling.batches import Pace, choose_pace
@@ -257,7 +257,7 @@ def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
         "order": []
         if same
         else [
-            [lease.name for lease in record.leases if lease.role == "control-plane"],
+            [lease.name for lease in record.leases if lease.role == "control-plane" and not runs_target(lease, cluster)],
             *map(list, group_workers(cluster, how)),
         ],
     }

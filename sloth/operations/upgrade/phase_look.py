@@ -14,7 +14,7 @@ from sloth.etcd.steps import query_members
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.gone_node import REPLACING_DELETES
-from sloth.model.node import Node
+from sloth.model.node import Lease, Node
 from sloth.model.phase import Each, Order, PhaseRun
 from sloth.model.step import Ask, Script, Wait, run_steps
 from sloth.node_setup.node_artifacts import with_images_everywhere
@@ -116,18 +116,22 @@ def read(text: str, name: str) -> Inspection:
 
 def done(node: Node, cluster: Cluster, distribution: Distribution) -> bool:
     """Whether the node is completely upgraded: prepared for `cluster.version`, running it, and schedulable."""
-    view = read_inspection(cluster)
-    known = view.nodes.get(node.name)
     there = cluster.at(node.name)
     variants = (list(distribution.prepare(node, each)) for each in (there, with_images_everywhere(there)))
     digests = (digest(with_notes(distribution, node, cluster, steps)) for steps in variants)
+    return runs_target(node.lease, cluster) and any(cluster.fact(node.name).stamped(STAMP, each) for each in digests)
+
+
+def runs_target(lease: Lease, cluster: Cluster) -> bool:
+    """Whether the node runs `cluster.version`, and is ready and not drained."""
+    view = read_inspection(cluster)
+    known = view.nodes.get(lease.name)
     return (
         known is not None
         and known.version == cluster.version
         and known.ready
         and not known.drained
-        and (not node.is_control_plane or view.servers.get(node.mesh_address) == cluster.version)
-        and any(cluster.fact(node.name).stamped(STAMP, each) for each in digests)
+        and (lease.role != "control-plane" or view.servers.get(lease.mesh_address) == cluster.version)
     )
 
 

@@ -85,7 +85,7 @@ def _describe_work(data: dict[str, Any], *, full: bool) -> list[str]:
         lines = [*turns, *data["managed"]["notes"]]
     elif full:
         ages = [f"{what}: {age(data[what]['seconds']) + ' old' if data[what] else 'none'}" for what in ("snapshot", "backup")]
-        lines = [describe_order(data["order"][:1])[0], *turns[1:], f"newest {', '.join(ages)}"]
+        lines = [*describe_order(data["order"][:1]), *turns[1:], f"newest {', '.join(ages)}"]
     else:
         lines = describe_order(data["order"])
     if data.get("etcd") and data["etcd"]["text"]:

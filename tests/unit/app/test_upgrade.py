@@ -178,7 +178,9 @@ def test_what_fails_halts_with_its_cause_and_the_next_command_goes_on(world, nod
     assert {name for name, version in versions(world).items() if version == OLD} == left
     record = world.state.load()
     assert (record.kubernetes_version, record.upgrade["to"]) == (OLD, NEW), "the record's version is moved at the end only"
-    assert NEW in show_plan(world.options).data["under_way"]
+    plan = show_plan(world.options)
+    plan.show(world.options)
+    assert NEW in plan.data["under_way"] and {name for group in plan.data["order"] for name in group} == left
     done = upgrade(world, resume=True)
     assert set(done.data["changed"]) == left and set(versions(world).values()) == {NEW}
     assert world.state.load().kubernetes_version == NEW
