@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
 from fastapi import FastAPI
@@ -22,6 +22,7 @@ from sloth.terminal.json_view import envelope, errors_of
 from sloth.web.login.rejection import explain_rejection, hide_machine
 
 LARGEST_BODY = 8 << 20  # bytes
+_THEN_VALIDATE = ", then run `sloth validate`"
 _log = logging.getLogger(__name__)
 _BY_CLASS: tuple[tuple[type[SlothError], int], ...] = (
     (errors.UsageError, 400),
@@ -42,6 +43,23 @@ _BY_CODE = {
     "web/spec-field": 403,
     "web/spec-unknown": 409,
     "web/spec-not-applied": 409,
+}
+# pydantic's types of errors, as the rest of a sentence about a field.
+_DEMANDS = {
+    "missing": "is missing",
+    "extra_forbidden": "is not a known field",
+    "greater_than": "must be more than {gt}",
+    "greater_than_equal": "must be at least {ge}",
+    "less_than": "must be less than {lt}",
+    "less_than_equal": "must be at most {le}",
+    "string_too_short": "is too short: the minimum length is {min_length}",
+    "string_too_long": "is too long: the maximum length is {max_length}",
+    "too_short": "has too few items: the minimum is {min_length}",
+    "too_long": "has too many items: the maximum is {max_length}",
+    "literal_error": "must be {expected}",
+    "union_tag_invalid": "must have one of these as {discriminator}: {expected_tags}",
+    "json_invalid": "is not valid JSON",
+    **dict.fromkeys(("int_type", "int_parsing", "int_from_float"), "must be a whole number"),
 }
 
 
@@ -80,9 +98,7 @@ class Failure(BaseModel):
 def convert(error: BaseException) -> SlothError | ManyErrors:
     """Return any exception as an error for the caller. Of a defect, the traceback goes to the server's log only."""
     if isinstance(error, RequestValidationError):
-        # Without pydantic's `input`, which may be a password.
-        lines = [f"{'.'.join(map(str, each['loc']))}: {each['msg']}" for each in error.errors()[:20]]
-        return Refusal(422, "web/invalid-request", "the request is not valid", detail="\n".join(lines), hint="see /api/docs")
+        return refuse_values([_explain_fault(each) for each in error.errors()[:20]])
     if isinstance(error, HTTPException):
         if error.status_code in (401, 413):
             return too_large() if error.status_code == 413 else not_logged_in()
@@ -95,7 +111,22 @@ def convert(error: BaseException) -> SlothError | ManyErrors:
     if isinstance(failure, InternalError):
         _log.error("%s\n%s", failure.summary, redact(failure.detail))
         return InternalError(failure.code, f"internal error: {type(error).__name__}", hint="report the output of `sloth ui`")
+    for each in errors_of(failure):  # the text may exist only in an editor, where no command reaches it
+        each.hint = "replace the tab with spaces" if each.code == "config/tab" else each.hint.removesuffix(_THEN_VALIDATE)
     return hide_machine(failure) if isinstance(failure, SlothError) else failure
+
+
+def refuse_values(faults: Sequence[str]) -> Refusal:
+    """Return the error for a request with wrong values. Each fault is a sentence about one field."""
+    first, *others = dict.fromkeys(faults)
+    return Refusal(422, "web/invalid-request", first, detail="\n".join(others), hint="correct the value, and try again")
+
+
+def _explain_fault(fault: Mapping[str, Any]) -> str:
+    """Put an error of pydantic into words, without the input, which may be a password."""
+    names = [step for step in fault["loc"][1:] if isinstance(step, str)]
+    demand = _DEMANDS.get(fault["type"], "is not valid").format_map(fault.get("ctx", {}))
+    return f"`{names[-1]}` {demand}" if names else f"the request {demand}"
 
 
 def describe(error: BaseException) -> dict[str, object]:

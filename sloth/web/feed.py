@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
@@ -13,7 +14,7 @@ from starlette.datastructures import State
 from sloth.files.prepared_types import prepare
 from sloth.kube import AsyncClient
 from sloth.web.callers import Caller
-from sloth.web.failures import Refusal
+from sloth.web.failures import refuse_values
 from sloth.web.server import Server
 
 T = TypeVar("T")
@@ -33,9 +34,8 @@ class FeedRequest:
         try:
             return msgspec.convert(self.message, prepare(shape))
         except msgspec.ValidationError as error:
-            raise Refusal(
-                422, "web/invalid-request", "the message is not valid", detail=str(error), hint="see /api/docs"
-            ) from None
+            field = re.search(r"`\$\.(\w+)", str(error))
+            raise refuse_values([f"`{field[1]}` is not valid" if field else str(error)]) from None
 
     def open_client(self, cluster: str) -> AbstractAsyncContextManager[AsyncClient]:
         return self.server.clusters.open(cluster, self.caller.actor)

@@ -67,6 +67,7 @@ class Planner:
     def __init__(self, scope: Scope, history: History) -> None:
         self.history = history
         self._cluster = scope.cluster.name
+        self._has_spec = not scope.cluster.is_demo
         self._warnings: list[str] = []
         self._client = scope.client.with_warnings(self._warnings.append)
         self._previews = Previews(replace(scope, client=self._client), history)
@@ -117,7 +118,7 @@ class Planner:
             warnings=self._warnings,
             confirm=choose_typed_name(self._cluster, draft.steps),
             change=change,
-            entry=_find_entry_change(draft.steps),
+            entry=_find_entry_change(draft.steps) if self._has_spec else None,
         )
 
 

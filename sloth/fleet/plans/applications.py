@@ -32,7 +32,7 @@ async def widen_to_application(scope: Scope, mend: Mend) -> Mend:
     item = await _read_workload(scope, mend.changes[0]) if len(mend.changes) == 1 else None
     found = find_app_part(item) if item else None
     operation = _choose_operation(mend.changes[0], item, found) if item and found else None
-    if not (item and operation):
+    if not (item and operation) or (scope.cluster.is_demo and operation.verb == "app-scale"):  # the demo has no spec to edit
         return mend
     return await mend_application(scope, operation, item["metadata"]["namespace"]) or mend
 

@@ -280,8 +280,8 @@ def read_request(change: RunOperation) -> Request:
         if parameter.name in given:
             try:
                 checked[parameter.name] = msgspec.convert(given[parameter.name], prepare(parameter.type))
-            except msgspec.ValidationError as error:
-                raise refuse_change(f"{change.verb} got an invalid value", f"{parameter.name}: {error}") from None
+            except msgspec.ValidationError:
+                raise refuse_change(f"{change.verb} got an invalid value for `{parameter.name}`") from None
     return Request(operation, checked)
 
 

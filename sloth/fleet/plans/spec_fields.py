@@ -83,7 +83,7 @@ def explain_closed(path: Path) -> str:
 def check_edit(before: object, after: object, *, by_owner: bool) -> None:
     """Refuse what this user may not change. `after` need not be valid, and nothing in it is resolved. Raises UsageError."""
     old, new = list_fields(before), list_fields(after)
-    if old.get(NAME) != new.get(NAME):
+    if NAME in new and old.get(NAME) != new[NAME]:  # without a name the spec is invalid, and loading it names the line
         summary = "metadata.name cannot change: that would be the spec of another cluster"
         raise UsageError("web/spec-field", summary, hint=f"keep `name: {old.get(NAME)}`")
     if by_owner:

@@ -70,13 +70,18 @@ def _plan_upgrade(client: Client, record: Object) -> Object:
         allowed = budget.get("status", {}).get("disruptionsAllowed", 0)
         text = f"{name} lets {allowed} of its pods go at a time"
         findings.append({"level": "warns" if allowed else "blocks", "check": "budgets", "text": text, "hint": ""})
-    order = [] if record["running"] == NEXT_VERSION else [_SERVERS, *([worker] for worker in _WORKERS)]
+    servers, workers = ([name for name in names if not _is_upgraded(client, name)] for names in (_SERVERS, _WORKERS))
+    order = [] if record["running"] == NEXT_VERSION else [servers, *([worker] for worker in workers)]
     return {"from": record["running"], "to": NEXT_VERSION, "findings": findings, "order": order, "removed": []}
 
 
-def _upgrade_node(client: Client, name: str) -> None:
+def _is_upgraded(client: Client, name: str) -> bool:
     node = client.get("nodes", name)
-    if node["status"]["nodeInfo"]["kubeletVersion"] == NEXT_VERSION and not node["spec"].get("unschedulable"):
+    return node["status"]["nodeInfo"]["kubeletVersion"] == NEXT_VERSION and not node["spec"].get("unschedulable")
+
+
+def _upgrade_node(client: Client, name: str) -> None:
+    if _is_upgraded(client, name):
         return
     if name in _SERVERS:
         _pretend(name, "check the quorum of etcd", "upgrade etcd and the API server")

@@ -213,7 +213,10 @@ class LogReader:
                 async with aclosing(_read_lines(source, chunks, query)) as batches:
                     async for lines in batches:
                         await self._deliver(run, lines, known)
-        except SlothError as error:
+        except SlothError as failure:
+            error = failure
+            if query.previous and isinstance(failure, ApiError) and failure.status == 400:
+                error = KubernetesError("kube/no-pods", "there is no previous run", hint="read the log of the current run")
             remark = Line(f"{run.pod}/{run.container}", "", error.detail or error.summary)
             if not opened.is_set():
                 self._remarks += [] if run in self._failed else [remark]

@@ -14,9 +14,11 @@ from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import find_plan, require_rights
 from sloth.fleet.plans.store import PlanStore
 from sloth.kube.audit.auditor import person
-from sloth.web.depends import Page, PagingDep, ScopeDep
+from sloth.web.depends import Page, PagingDep, ScopeDep, ServerDep
+from sloth.web.failures import Refusal
 from sloth.web.routes.runs import LauncherDep
 from sloth.web.runs.requests import build_approval
+from sloth.web.runs.store import RunStore
 
 router = APIRouter(prefix="/clusters/{cluster}/proposals", tags=["assistant"])
 Digest = Annotated[str, Path(max_length=64, description="The digest, or at least its first 4 characters.")]
@@ -39,9 +41,13 @@ async def list_proposals(scope: ScopeDep, paging: PagingDep) -> Page[Plan]:
 
 
 @router.get("/{digest}")
-async def get_proposal(scope: ScopeDep, digest: Digest) -> Plan:
-    """Return one of your plans."""
-    return (await find_plan(scope, digest)).plan
+async def get_proposal(server: ServerDep, scope: ScopeDep, digest: Digest) -> Plan:
+    """Return one of your plans, unless a run of this server is carrying out the plan."""
+    kept = await find_plan(scope, digest)
+    runs = await to_thread(RunStore(server.folder).list, scope.cluster.name) if kept.subjects else []
+    if any(run.state == "running" and kept.plan.digest in run.command for run in runs):
+        raise Refusal(409, "assistant/plan-at-work", "the plan is being carried out", hint="wait for its run to end")
+    return kept.plan
 
 
 @router.post("/{digest}/approve")

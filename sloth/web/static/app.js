@@ -223,6 +223,19 @@ function App() {
   return html`<main class="alone">${me.failure ? html`<${Failed} failure=${me.failure} retry=${me.reload} />` : html`<${Loading} />`}</main>`
 }
 
+/** When the focused element disappears, such as a button that has done its work, the section around it takes the focus. */
+function keepFocus() {
+  let around = /** @type {EventTarget[]} */ ([])
+  addEventListener("focusin", (event) => (around = event.composedPath()))
+  new MutationObserver(() => {
+    const [focused, ...parents] = around.filter((each) => each instanceof HTMLElement)
+    if (focused?.isConnected !== false || document.activeElement !== document.body) return
+    const section = parents.find((each) => each.isConnected && each.matches("section, main, dialog, [tabindex]"))
+    if (!section?.hasAttribute("tabindex")) section?.setAttribute("tabindex", "-1")
+    section?.focus({ preventScroll: true })
+  }).observe(document.body, { childList: true, subtree: true })
+}
+
 // The ticket is in the fragment, which browsers send to no server.
 const readTicket = () => new URLSearchParams(location.hash.slice(1)).get("ticket")
 addEventListener("hashchange", () => readTicket() && location.reload()) // pasted into an open tab
@@ -232,4 +245,5 @@ if (ticket) {
   await request("POST", "/session", { body: { ticket } }).catch(() => {})
 }
 addEventListener("click", followLink)
+keepFocus()
 render(html`<${App} />`, document.body)

@@ -173,9 +173,11 @@ def test_stopped_approval_shows_its_plan_again_before_it_continues(toys):
     toys.hold("evict work-1")
     started = {"id": toys.http.post(f"/clusters/demo/proposals/{plan['digest']}/approve").json()["run"]}
     toys.wait_until_held()
+    address = f"/clusters/demo/proposals/{plan['digest']}"
+    assert toys.http.get(address).json()["errors"][0]["code"] == "assistant/plan-at-work"
     toys.post(f"/runs/{started['id']}/stop")
     toys.release()
-    assert not toys.finish(started)["is_finished"]
+    assert not toys.finish(started)["is_finished"] and toys.http.get(address).json()["begun"]
     before = look(toys)
     preview = toys.finish(toys.post(f"/runs/{started['id']}/continue"))
     assert [row["what"] for row in preview["plan"]["sections"]["Changes"]] == plan["lines"] and look(toys) == before

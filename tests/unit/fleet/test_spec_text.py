@@ -10,13 +10,14 @@ import pytest
 
 from sloth.cluster.spec_file import write_back
 from sloth.config.load import load
-from sloth.errors import SlothError
+from sloth.errors import ConfigError, SlothError
 from sloth.fleet.actor import OWNER
 from sloth.fleet.plans.rehearsals import try_operation
 from sloth.fleet.plans.spec_text import list_differences, prepare_edit, show_files
 from sloth.fleet.spec_source import find_spec
 from sloth.model.change import EditSpec
 from sloth.model.options import Options
+from sloth.terminal.json_view import errors_of
 
 COVERS = ("sloth/cluster/spec_file.py",)
 
@@ -279,3 +280,14 @@ def test_diff_does_not_confirm_a_guess_at_a_secret(file):
     write(file, PASSWORD)
     for guess in (SECRET, "Tr0ub4dor8xq"):
         assert f"+# Größe: {guess}" in compare(file, ("small", guess))
+
+
+def test_misspelled_metadata_is_reported_with_its_line(tmp_path):
+    file = tmp_path / "sloth.yaml"
+    file.write_text("spec: {pools: [{name: control, role: control-plane}]}\nmetadata: {name: demo}\n")
+    with pytest.raises(ConfigError) as caught:
+        edit(file, ("metadata:", "metdata:"))
+    assert any(each.where == f"{file}:2:1" and "`metadata`" in each.hint for each in errors_of(caught.value))
+    with pytest.raises(ConfigError):
+        edit(file, ("metadata: {name: demo}", ""))
+    assert refuse(edit, file, ("metadata:", "metdata:"), by_owner=False) == "web/spec-field"

@@ -46,6 +46,29 @@ def test_invalid_request_does_not_repeat_its_values(site):
     assert code_of(response) == (422, "web/invalid-request") and "hunter2" not in response.text
 
 
+@pytest.mark.parametrize(
+    ("fields", "summary"),
+    [
+        ({"name": "a", "workers": 100}, "`workers` must be at most 99"),
+        ({"name": "a", "workers": 1.5}, "`workers` must be a whole number"),
+        ({"name": "a", "control": 2}, "`control` must be 1, 3 or 5"),
+        ({"name": "a", "addons": ["a b"]}, "`addons` is not valid"),
+        ({"name": "a" * 64}, "`name` is too long: the maximum length is 63"),
+        ({}, "`name` is missing"),
+        ([], "the request is not valid"),
+    ],
+)
+def test_invalid_value_is_explained_in_words(site, fields, summary):
+    (error,) = site.http.post("/specs/draft", json=fields).json()["errors"]
+    assert (error["summary"], error["detail"]) == (summary, "")
+
+
+@pytest.mark.parametrize("text", ["metadata:\n\tname: a", "a: b\n%"])
+def test_typed_spec_gets_no_command_for_a_file(site, text):
+    (error,) = site.http.post("/specs/validate", json={"text": text}).json()["errors"]
+    assert error["where"].startswith("sloth.yaml:2:") and "sloth" not in error["hint"]
+
+
 def test_requests_are_rate_limited(tmp_path):
     with serve(manage(tmp_path), request_rate="2/hour") as site:
         responses = [site.http.get("/clusters") for _ in range(3)]

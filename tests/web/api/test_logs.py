@@ -30,7 +30,7 @@ def test_text_with_tail_filter_previous_and_download(site, write):
 
 def test_refusals_are_a_status(site, client, write):
     client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "app"}})
-    assert code_of(site.http.get(POD, params={"previous": True})) == (400, "kube/bad-request")
+    assert code_of(site.http.get(POD, params={"previous": True})) == (409, "kube/no-pods")
     assert code_of(site.http.get(POD, params={"container": "other"})) == (409, "kube/no-pods")
     assert code_of(site.http.get(f"{C}/objects/cm/app/logs")) == (409, "kube/no-pods")
 
@@ -40,7 +40,7 @@ def test_workload_names_each_pod_and_those_without_a_log(site, client, write):
     write("web-0", "crashed", previous=True)
     assert sorted(site.http.get(f"{C}/objects/deploy/web/logs", params={"previous": True}).text.splitlines()) == [
         "[web-0/app] crashed",
-        '[web-1/app] sloth: previous terminated container "app" in pod "web-1" not found',
+        "[web-1/app] sloth: there is no previous run",
     ]
 
 
@@ -55,7 +55,7 @@ def test_download_has_more_pods_than_are_followed(site, client, write, monkeypat
     monkeypatch.setattr(pods, "MOST_PODS", 10)
     address = f"{C}/objects/deploy/web/logs"
     assert sorted(site.http.get(address).text.splitlines()) == sorted(f"[{name}/app] hello" for name in names)
-    assert code_of(site.http.get(address, params={"previous": True})) == (400, "kube/bad-request")
+    assert code_of(site.http.get(address, params={"previous": True})) == (409, "kube/no-pods")
     assert code_of(site.http.get(address, params={"start": "0001-01-01T00:00:00+05:00"})) == (422, "web/invalid-request")
 
 

@@ -6,7 +6,7 @@ from playwright.sync_api import expect
 
 from tests.web import chromium
 from tests.web.application import serve_shop
-from tests.web.browser.test_application import MARKUP, agree, open_page, press
+from tests.web.browser.test_application import MARKUP, agree, open_page, open_tab, press
 from tests.web.browser.test_objects import replace_text
 from tests.web.chromium import check_screen
 from tests.web.real.conftest import kube  # noqa: F401
@@ -21,7 +21,8 @@ def shop(monkeypatch, tmp_path, kube, client):  # noqa: F811
 
 
 def answer_plans(page, route):
-    """The demo plans nothing, so answer in its place. Return the list of the bodies that the page sends."""
+    """The demo neither offers nor plans these changes, so answer in its place. Return the bodies that the page sends."""
+    page.route("**/api/me", lambda me: me.fulfill(json={"name": "you", "owner": True, "demo": False}))
     sent = []
     plan = {"digest": "abcd", "cluster": "demo", "lines": ["a line"], "risks": []}
 
@@ -60,7 +61,7 @@ def test_form_and_editor_write_the_entry(shop, page):
     assert read_values()["workers"]["mail"]["env"] == {"NOTE": MARKUP.replace("1", "2")}
 
 
-def test_form_sends_only_the_changes(demo, page):
+def test_form_keeps_and_sends_only_the_changes(demo, page):
     sent = answer_plans(page, "settings")
     page.goto(demo.entry(f"{STORE}?tab=variables"))
     form = page.get_by_role("form", name="Site, workers and jobs")
@@ -72,10 +73,15 @@ def test_form_sends_only_the_changes(demo, page):
     expect(form.locator("input:invalid")).to_have_count(1)
     form.get_by_label("Name of the new variable").fill("a.b")
     form.get_by_label("Value of a.b").fill("010\n")
+    for tab in ("Versions", "Variables"):
+        open_tab(page, tab)
+    expect(form.get_by_label("Value of a.b")).to_have_value("010\n")
     check_screen(page, "application-form")
     form.get_by_role("button", name="Save…").click()
     expect(page.get_by_role("list", name="Plan")).to_be_visible()
     assert sent == [{"worker": "", "variables": {"CURRENCY": None, "a.b": "010\n"}, "resources": {}}]
+    press(page, "Save")
+    expect(form.get_by_role("button", name="Save…")).to_be_disabled()
 
 
 @pytest.mark.parametrize(("button", "field"), [("Restore…", "backup"), ("Restore to a time…", "at")])
@@ -90,6 +96,14 @@ def test_restore_waits_for_the_name_and_sends_it(demo, page, button, field):
     press(page, "Restore")
     expect(page.get_by_role("dialog")).to_be_hidden()
     assert (sent[0]["claims"], list(sent[0]), sent[1]) == (["store/store-db"], ["claims", field], {"confirm": "store"})
+
+
+def test_restore_asks_for_a_volume(demo, page):
+    answer_plans(page, "restores")
+    page.goto(demo.entry(f"{STORE}?tab=data"))
+    page.get_by_role("button", name="Restore…").first.click()
+    page.get_by_role("checkbox").uncheck()
+    expect(page.get_by_role("alert")).to_contain_text("no volume is selected")
 
 
 def test_time_is_local_also_in_the_hour_that_occurs_twice(demo, browser):

@@ -62,7 +62,7 @@ def test_log_of_the_sick_container_stays_open_in_another_cluster(site, client, k
     check_screen(page, "dock")
     dock.get_by_label("Container").select_option("proxy")
     dock.get_by_label("Previous run").check()
-    expect(dock).to_contain_text("Container proxy has not restarted.")
+    expect(dock).to_contain_text("There is no previous run.")
     dock.get_by_role("button", name="Close").click()
     expect(dock).to_have_count(0)
 
@@ -158,6 +158,8 @@ def test_secret_changes_one_key_at_a_time(site, client, page):
     dialog.get_by_role("button", name="Load the current value").click()
     expect(dialog.get_by_label("Value")).to_have_value("old")
     dialog.get_by_label("Value").fill("hunter2-ß")
+    page.keyboard.press("Escape")
+    expect(dialog.get_by_role("alert")).to_contain_text("not saved")
     page.keyboard.press("Escape")
     page.get_by_role("button", name="Change… password").click()
     expect(dialog).to_contain_text("Dry run passed on test")

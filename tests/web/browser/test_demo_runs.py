@@ -47,6 +47,9 @@ def test_upgrade_moves_the_pods_and_reaches_every_node(demo, page):
     page.get_by_role("button", name="Continue").click()
     page.locator("section.card button.primary").click()
     expect(page.locator(".phases")).to_contain_text("Upgrade workers")
+    page.get_by_role("link", name="Upgrade", exact=True).click()
+    page.locator(".notice", has_text="is running").get_by_role("link").click()
+    expect(page.locator(".phases")).to_contain_text("Upgrade workers")
     check_screen(page, "demo-upgrade")
     expect(page.get_by_text(f"All nodes run {NEXT_VERSION}")).to_be_visible(timeout=180_000)
     assert {node["status"]["nodeInfo"]["kubeletVersion"] for node in read("nodes")} == {NEXT_VERSION}

@@ -75,7 +75,10 @@ def accept(page, title):
 def test_warnings_are_accepted_and_come_back(demo, page):
     page.goto(demo.entry("/clusters/demo"))
     accept(page, "worker-2")
+    expect(page.locator("section:focus")).to_contain_text("What will go wrong")
+    expect(page.get_by_text("the disk of worker-2 is full")).to_be_hidden()
     page.get_by_text("1 accepted").click()
+    expect(page.get_by_text("the disk of worker-2 is full")).to_be_visible()
     expect(page.get_by_text("It is replaced next week.")).to_be_visible()
     check_screen(page, "accepted")
     page.get_by_role("button", name="Warn again").click()

@@ -34,8 +34,7 @@ export function Actions(view) {
     return buildQuestion("scale", { ...choice, objects }).plan(form)
   }
   const objects = processes.map(({ name }) => ({ name, namespace }))
-  return html`<${Ask} ...${buildQuestion("deploy", choice)} />
-    <${Ask} ...${buildQuestion("rollback", choice)} />
+  return html`${!view.me.demo && ["deploy", "rollback"].map((action) => html`<${Ask} ...${buildQuestion(action, choice)} />`)}
     <${Ask} ...${buildQuestion("restart", { ...choice, objects })} />
     <${Ask} ...${buildQuestion("scale", choice)} plan=${planScale}><${ScaleFields} parts=${processes} /><//>`
 }

@@ -1,5 +1,5 @@
 // The backups and recoverable times of an application, and the restore of either.
-import { path, request, useApi } from "../lib/api.js"
+import { Failure, path, request, useApi } from "../lib/api.js"
 import { formatTime } from "../lib/format.js"
 import { Ago, Empty, Loaded, loadStyle, Status } from "../lib/parts.js"
 import { useRights } from "../lib/rights.js"
@@ -55,7 +55,11 @@ function RestoreTime({ view, range: { claim, start, end } }) {
 /** A shared database is restored only on request. @param {{view: View, backup: Backup}} props */
 function RestoreBackup({ view, backup: { name, taken, claims } }) {
   const isOwn = (/** @type {string} */ claim) => view.application.claims.includes(claim)
-  const read = (/** @type {FormData} */ form) => ({ claims: form.getAll("claim"), backup: name })
+  /** @param {FormData} form */
+  function read(form) {
+    if (form.has("claim")) return { claims: form.getAll("claim"), backup: name }
+    throw new Failure([{ code: "web/invalid-request", summary: "no volume is selected", hint: "select the volumes to restore" }])
+  }
   return html`<${Restore} view=${view} label="Restore…" read=${read}>
     <p>From the backup of ${formatTime(taken)}:</p>
     <div class="actions claims">${claims.map(
@@ -111,6 +115,6 @@ export function Data(view) {
   const data = useApi(hasData ? `${view.address}/data` : null, { query: { namespace }, every: 60 })
   if (unread.includes("persistentvolumeclaims")) return html`<${Empty} title="You may not list the PVCs of ${namespace}" />`
   if (!hasData) return html`<${Empty} title="No data">${name} has no volume and no database.<//>`
-  const mayRestore = view.mayChange && may("create", "recoveries")
+  const mayRestore = view.mayChange && !view.me.demo && may("create", "recoveries")
   return html`<${Loaded} from=${data}>${(/** @type {any} */ lists) => html`<${Lists} view=${view} mayRestore=${mayRestore} ...${lists} />`}<//>`
 }

@@ -1,4 +1,5 @@
 // The form for an application's variables, memory and CPU. It sends only what was changed, and the server edits the spec.
+import { useDraft } from "../changes/drafts.js"
 import { path, request, useApi } from "../lib/api.js"
 import { Loaded, loadStyle } from "../lib/parts.js"
 import { PlanDialog } from "../objects/ask.js"
@@ -8,7 +9,8 @@ await loadStyle("styles/application-forms.css")
 
 /** @typedef {{name: string, source: string, value: string}} Variable */
 /** @typedef {{worker: string, variables: Variable[], resources: Record<string, string>}} Process */
-/** `saved` is missing for a new variable. @typedef {{key: number, name: string, value: string, saved?: Variable, isRemoved?: boolean}} Row */
+/** `saved` is missing for a new variable. @typedef {{key: number | string, name: string, value: string, saved?: Variable, isRemoved?: boolean}} Row */
+/** @typedef {{rows: Row[], amounts: Record<string, string>}} Edits */
 
 const NAME = "[A-Za-z_][\\-.A-Za-z0-9_]*"
 const SIZE = "[0-9]+(\\.[0-9]+)?[MG]i?"
@@ -17,6 +19,9 @@ const RESOURCES = [
   { key: "memoryLimit", label: "Memory limit", pattern: SIZE, about: "A pod that uses more is killed. Empty: no limit." },
   { key: "cpu", label: "Reserved CPU", pattern: "[0-9]+(m|\\.[0-9]+)?", about: "Such as 250m or 2." },
 ]
+/** @type {Edits} */
+const NO_EDITS = { rows: [], amounts: {} }
+let lastKey = 0
 
 /** Shows the plan of a change, and carries it out.
  * @param {{cluster: string, name: string, namespace: string, change: object, onDone?: () => void, onClose: () => void}} props */
@@ -25,6 +30,9 @@ export function SettingsDialog({ cluster, name, namespace, change, onDone, onClo
   const plan = () => request("POST", address, { query: { namespace }, body: change })
   return html`<${PlanDialog} title=${`Change the settings of ${name}`} verb="Save" isSlow ...${{ cluster, plan, onDone, onClose }} />`
 }
+
+/** @param {Edits} edits */
+const isTyped = ({ rows, amounts }) => rows.length + Object.keys(amounts).length > 0
 
 /** @param {Row} row */
 const isChanged = ({ saved, value, isRemoved }) => isRemoved || !saved || value !== saved.value
@@ -61,17 +69,27 @@ function VariableRow({ row, isTaken, mayChange, onChange }) {
 }
 
 /** @param {{view: import("./view.js").View, process: Process, children?: unknown}} props */
-function ProcessForm({ view: { cluster, application, mayChange }, process, children }) {
+function ProcessForm({ view, process, children }) {
+  const { me, cluster, application, address } = view
   const { worker } = process
-  const [rows, setRows] = useState(/** @type {Row[]} */ (process.variables.map((saved, key) => ({ ...saved, key, saved }))))
-  const [amounts, setAmounts] = useState(process.resources)
+  const mayChange = view.mayChange && !me.demo
+  // Only the changes are kept, so that a draft never undoes what somebody else has saved meanwhile.
+  const [draft = NO_EDITS, setDraft] = useDraft(`settings of ${address} ${application.namespace} ${worker}`, isTyped)
   const [isAsking, setAsking] = useState(false)
-  const variables = rows.filter(isChanged).map(({ name, value, isRemoved }) => [name, isRemoved ? null : value])
-  const resources = Object.entries(amounts).flatMap(([key, amount]) =>
-    amount === process.resources[key] ? [] : [[key, amount || null]],
-  )
+  const current = process.variables.map((saved) => ({ ...saved, key: saved.name, saved }))
+  const rows = [...new Map([...current, ...draft.rows].map((row) => [row.key, row])).values()]
+  const amounts = { ...process.resources, ...draft.amounts }
+  /** @param {Row[]} next */
+  const setRows = (next) => setDraft({ ...draft, rows: next.filter(isChanged) })
+  /** @param {string} key @param {string} amount */
+  function setAmount(key, amount) {
+    const { [key]: _, ...others } = draft.amounts
+    setDraft({ ...draft, amounts: amount === process.resources[key] ? others : { ...others, [key]: amount } })
+  }
+  const variables = draft.rows.map(({ name, value, isRemoved }) => [name, isRemoved ? null : value])
+  const resources = Object.entries(draft.amounts).map(([key, amount]) => [key, amount || null])
   const change = { worker, variables: Object.fromEntries(variables), resources: Object.fromEntries(resources) }
-  const add = () => setRows([...rows, { key: Math.max(-1, ...rows.map(({ key }) => key)) + 1, name: "", value: "" }])
+  const add = () => setRows([...rows, { key: ++lastKey, name: "", value: "" }])
   /** @param {Row} row */
   const drawRow = (row) => html`<${VariableRow} key=${row.key} row=${row} mayChange=${mayChange}
     isTaken=${rows.some((other) => other !== row && other.name === row.name)}
@@ -80,7 +98,7 @@ function ProcessForm({ view: { cluster, application, mayChange }, process, child
   const drawResource = ({ key, label, pattern, about }) => html`<label class="field">${label}
     <input value=${amounts[key]} pattern=${amounts[key] === process.resources[key] ? undefined : pattern} required=${key !== "memoryLimit"}
       readOnly=${!mayChange} autocapitalize="off"
-      onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => setAmounts({ ...amounts, [key]: target.value.trim() })} />
+      onInput=${(/** @type {{target: HTMLInputElement}} */ { target }) => setAmount(key, target.value.trim())} />
     <small>${about}</small>
   </label>`
   /** @param {SubmitEvent} event */
@@ -96,12 +114,16 @@ function ProcessForm({ view: { cluster, application, mayChange }, process, child
       ${mayChange && html`<div class="actions"><button type="button" onClick=${add}>Add a variable</button></div>`}
       ${children}
       <div class="resources">${RESOURCES.map(drawResource)}</div>
-      ${mayChange && html`<div class="actions"><button type="submit" class="primary" disabled=${!variables.length && !resources.length}>Save…</button></div>`}
+      ${
+        mayChange &&
+        html`<div class="actions"><button type="submit" class="primary" disabled=${!isTyped(draft)}>Save…</button>
+          ${isTyped(draft) && html`<button type="button" onClick=${() => setDraft()}>Discard the edits</button>`}</div>`
+      }
     </form>
     ${
       isAsking &&
       html`<${SettingsDialog} cluster=${cluster.id} name=${application.name} namespace=${application.namespace} change=${change}
-        onClose=${() => setAsking(false)} />`
+        onDone=${() => setDraft()} onClose=${() => setAsking(false)} />`
     }`
 }
 

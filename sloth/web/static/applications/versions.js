@@ -19,6 +19,7 @@ export function Versions(view) {
       at > 0 &&
       revision > 0 &&
       view.mayChange &&
+      !view.me.demo &&
       html`<${Ask} ...${buildQuestion("rollback", chooseApplication(view), { to: revision })} label=${`Roll back to revision ${revision}…`} />`
     }</td>
   </tr>`

@@ -1,7 +1,7 @@
 // A plan of the assistant: what it would do, and the only buttons that carry it out or forget it.
 import { useTypedName } from "../changes/typed-name.js"
 import { PullRequestButton } from "../git/pull-request.js"
-import { path, request, useAction } from "../lib/api.js"
+import { path, request, useAction, useApi } from "../lib/api.js"
 import { Failed, loadStyle, markCode } from "../lib/parts.js"
 import { READ_ONLY } from "../lib/rights.js"
 import { OnCluster } from "../objects/ask.js"
@@ -15,6 +15,11 @@ await loadStyle("styles/assistant.css")
 
 const WAIT = 60 // seconds until a change must be healthy
 const ENDED = ["assistant/stale-plan", "assistant/no-plan", "kube/plan-stale"]
+/** @type {Record<string, string>} */
+const ELSEWHERE = {
+  "assistant/no-plan": "This plan was approved or rejected elsewhere, or has expired.",
+  "assistant/plan-at-work": "This plan was approved, and is being carried out.",
+}
 
 /** `cluster` is an id. `children` are more buttons. @param {{cluster: string, plan: Plan, children?: unknown}} props */
 export function PlanCard({ cluster, plan, children }) {
@@ -30,7 +35,10 @@ export function PlanCard({ cluster, plan, children }) {
     await request("DELETE", address)
     setDecision({ text: "Rejected." })
   })
-  const open = !decision && !ENDED.includes(failure?.problems[0].code ?? "")
+  const isUndecided = !decision && !ENDED.includes(failure?.problems[0].code ?? "")
+  // The plan may also be decided on another card, in another tab or in a terminal.
+  const elsewhere = ELSEWHERE[useApi(isUndecided && !busy ? address : null, { every: 5 }).failure?.problems[0].code ?? ""]
+  const open = isUndecided && !elsewhere
   const tone = decision?.healthy ? "good" : decision?.healthy === false ? "bad" : "neutral"
   return html`<article class="card plan-card" aria-labelledby=${id}>
     <header>
@@ -44,7 +52,7 @@ export function PlanCard({ cluster, plan, children }) {
     ${open && nameField}
     <${Failed} failure=${failure} />
     <p role="status" class=${decision ? `status ${tone}` : "soft"}>
-      ${decision ? decision.text : busy && approving ? "Carrying it out, and waiting until it is healthy…" : ""}
+      ${decision ? decision.text : busy && approving ? "Carrying it out, and waiting until it is healthy…" : elsewhere}
       ${decision?.run && html`${" "}<a href=${path`/runs/${decision.run}`}>Watch it</a>`}
     </p>
     ${

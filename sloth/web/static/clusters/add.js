@@ -45,7 +45,7 @@ export function AddConnection({ onAdded, onClose }) {
       <div class="actions choice" role="radiogroup" aria-label="Connect with">
         ${WAYS.map((each) => html`<label><input type="radio" name="way" checked=${each === way} onChange=${() => setWay(each)} /> ${each}</label>`)}
       </div>
-      ${way === WAYS[0] ? html`<${AddressFields} />` : html`<${KubeconfigFields} />`}
+      ${[AddressFields, KubeconfigFields].map((Fields, at) => html`<fieldset class="stack" disabled=${way !== WAYS[at]}><${Fields} /></fieldset>`)}
       <label><input type="checkbox" name="check" defaultChecked /> Check that the cluster responds</label>
       <p class="soft">The connection is stored on this machine, encrypted.</p>
       <${Failed} failure=${add.failure} />

@@ -86,17 +86,40 @@ export function Ago({ time }) {
   return html`<time datetime=${time} title=${formatTime(time)}>${formatAge(time)} ago</time>`
 }
 
-/** A modal dialog, open as long as it is drawn. @param {{title: string, onClose: () => void, children: unknown}} props */
+/** A modal dialog, open as long as it is drawn. Escape and a reload warn before they drop typed text.
+ * @param {{title: string, onClose: () => void, children: unknown}} props */
 export function Dialog({ title, onClose, children }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
   const id = useId()
+  const [isTyped, setTyped] = useState(false)
+  const [isWarned, setWarned] = useState(false)
+  /** @param {Event} event */
+  function warn(event) {
+    if (!isTyped || isWarned || event.target !== dialog.current) return
+    event.preventDefault()
+    setWarned(true)
+  }
+  /** @param {Event} event */
+  function track(event) {
+    if (event instanceof InputEvent) setTyped(true) // boxes and lists send plain events
+    setWarned(false)
+  }
+  useEffect(() => {
+    const hold = (/** @type {Event} */ event) => isTyped && event.preventDefault()
+    addEventListener("beforeunload", hold)
+    return () => removeEventListener("beforeunload", hold)
+  }, [isTyped])
   // At once, not after the next paint: keys that are typed right after the click belong to the dialog.
   useLayoutEffect(() => {
     const opener = document.activeElement
     dialog.current?.showModal()
     return () => opener instanceof HTMLElement && requestAnimationFrame(() => opener.focus())
   }, [])
-  return html`<dialog ref=${dialog} aria-labelledby=${id} onClose=${onClose}><h2 id=${id}>${title}</h2>${children}</dialog>`
+  return html`<dialog ref=${dialog} aria-labelledby=${id} onClose=${onClose} onCancel=${warn} onInput=${track}>
+    <h2 id=${id}>${title}</h2>
+    ${isWarned && html`<p class="notice warning" role="alert">What you typed is not saved. Press Escape again to close.</p>`}
+    ${children}
+  </dialog>`
 }
 
 /** Links to the views of one page. @param {{label: string, current: string, tabs: {name: string, href: string}[]}} props */

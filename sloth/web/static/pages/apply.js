@@ -41,8 +41,8 @@ const Objects = ({ cluster, objects }) => html`
   ${objects.slice(0, LISTED).map((object, at) => html`${at > 0 && ", "}<${ObjectLink} cluster=${cluster} object=${object} />`)}
   ${objects.length > LISTED && ` and ${objects.length - LISTED} more`}`
 
-/** @param {{cluster: string}} props */
-function LastChanges({ cluster }) {
+/** @param {{cluster: string, changes: ReturnType<typeof useChanges>}} props */
+function LastChanges({ cluster, changes }) {
   /** @param {import("../changes/undo.js").Change} change */
   const row = ({ id, at, verb, objects, undone }) => html`<li key=${id}>
     <span>${verb === "edit" ? "Edited" : "Applied"} <${Objects} cluster=${cluster} objects=${objects} /></span>
@@ -51,7 +51,7 @@ function LastChanges({ cluster }) {
   </li>`
   return html`<section class="stack" aria-labelledby="last-changes">
     <h2 id="last-changes">Your last changes</h2>
-    <${Loaded} from=${useChanges(cluster)}>
+    <${Loaded} from=${changes}>
       ${(/** @type {any} */ { items }) =>
         items.length
           ? html`<ul class="changes">${items.map(row)}</ul>`
@@ -97,6 +97,8 @@ export default function Apply({ cluster, query }) {
     setText("")
     setFiles([])
   }
+  const changes = useChanges(cluster.id)
+  const isUndone = changes.data?.items.some((/** @type {any} */ { id, undone }) => undone && id === applied?.change)
   const changed = applied?.objects.filter(({ action }) => action !== "same") ?? []
   /** @param {Upload} file */
   const chip = (file) => html`<li>
@@ -113,6 +115,7 @@ export default function Apply({ cluster, query }) {
     <${Failed} failure=${add.failure} />
     ${
       applied &&
+      !isUndone &&
       !body &&
       html`<div class="notice good" role="status">
           <p><strong>Applied ${formatCount(changed.length, "object")}:</strong> <${Objects} cluster=${cluster.id} objects=${changed} /></p>
@@ -127,5 +130,5 @@ export default function Apply({ cluster, query }) {
       <${Preview} cluster=${cluster.id} address=${path`/clusters/${cluster.id}/plans`} body=${body} namespace=${namespace} typed
         idle="What would change appears here, field by field." onApplied=${finish} />
     </div>
-    <${LastChanges} cluster=${cluster.id} />`
+    <${LastChanges} cluster=${cluster.id} changes=${changes} />`
 }

@@ -27,7 +27,7 @@ function Price({ form, service, prices: { data, failure } }) {
 /** @param {{me: import("../pages.js").Me, choices: any}} props */
 function Composer({ me, choices }) {
   const creates = me.owner && !me.demo
-  const [form, setForm] = useState(/** @type {any} */ (FIRST))
+  const [form = FIRST, setForm] = useDraft("form of a new cluster", (/** @type {any} */ _) => creates)
   const [edited = null, setEdited] = useDraft("spec of a new cluster", (/** @type {string} */ _) => true)
   const [planning, setPlanning] = useState(false)
   const prices = usePrices(form, creates)
@@ -40,6 +40,10 @@ function Composer({ me, choices }) {
   const failure = (!byHand && draft.failure) || checked.failure
   const refusal = html`<div class="notice neutral"><p>${me.demo ? "The demo" : "A server for a team"} creates no clusters.${" "}
     Start <code>sloth ui</code> on your own machine, or save this spec as <code>sloth.yaml</code> and run <code>sloth up</code>.</p></div>`
+  function forget() {
+    setForm()
+    setEdited()
+  }
   return html`<div class="new-cluster">
     <div class="stack">
       <${Fields} ...${{ form, choices, prices: prices.data, disabled: byHand }} onChange=${setForm} />
@@ -59,7 +63,7 @@ function Composer({ me, choices }) {
       }
     </div>
     <${Editor} label="Spec" value=${text} readOnly=${!creates} onChange=${(/** @type {string} */ now) => now !== text && setEdited(now)} />
-    ${planning && html`<${PreviewDialog} begin=${() => request("POST", "/specs", { body: { text } })} onConfirmed=${() => setEdited()} onClose=${() => setPlanning(false)} />`}
+    ${planning && html`<${PreviewDialog} begin=${() => request("POST", "/specs", { body: { text } })} onConfirmed=${forget} onClose=${() => setPlanning(false)} />`}
   </div>`
 }
 

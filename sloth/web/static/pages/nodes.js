@@ -41,9 +41,9 @@ function Meter({ amount: { total, used, requested }, format, isDisk }) {
   </div>`
 }
 
-/** @param {{cluster: string, node: any, managed: boolean}} props */
-function Actions({ cluster, node: { name, cordoned, recorded }, managed }) {
-  const verbs = [cordoned ? "Uncordon" : "Cordon", "Drain", ...(managed || !recorded ? [] : ["Reboot", "Replace", "Remove"])]
+/** @param {{cluster: string, node: any, byApiOnly: boolean}} props */
+function Actions({ cluster, node: { name, cordoned, recorded }, byApiOnly }) {
+  const verbs = [cordoned ? "Uncordon" : "Cordon", "Drain", ...(byApiOnly || !recorded ? [] : ["Reboot", "Replace", "Remove"])]
   return html`<div class="actions" role="group" aria-label="Operate ${name}">
     ${verbs.map(
       (verb) => html`<${RunButton} key=${verb} cluster=${cluster} verb="nodes-${verb.toLowerCase()}" values=${{ nodes: [name] }}
@@ -52,8 +52,8 @@ function Actions({ cluster, node: { name, cordoned, recorded }, managed }) {
   </div>`
 }
 
-/** @param {{cluster: string, rows: any[], operable: boolean, byApi: boolean, managed: boolean}} props */
-function Table({ cluster, rows, operable, byApi, managed }) {
+/** @param {{cluster: string, rows: any[], operable: boolean, byApi: boolean, byApiOnly: boolean}} props */
+function Table({ cluster, rows, operable, byApi, byApiOnly }) {
   const [open, setOpen] = useState("")
   const nameNode = abbreviate(
     rows.map(({ name }) => name),
@@ -83,7 +83,7 @@ function Table({ cluster, rows, operable, byApi, managed }) {
         }</td>`
       }
     </tr>
-    ${operable && open === node.name && html`<tr><td colspan=${heads.length + 1}><${Actions} cluster=${cluster} node=${node} managed=${managed} /></td></tr>`}
+    ${operable && open === node.name && html`<tr><td colspan=${heads.length + 1}><${Actions} cluster=${cluster} node=${node} byApiOnly=${byApiOnly} /></td></tr>`}
   </tbody>`
   return html`<div class="scroll" tabindex="0" role="region" aria-label="Nodes">
     <table class="nodes">
@@ -136,7 +136,7 @@ export default function Nodes(props) {
     ${waiting && html`<${Loading} what="nodes" />`}
     ${hidden && html`<${Empty} title="You may not list nodes.">The overview shows your namespaces.<//>`}
     ${matching?.length === 0 && html`<${Empty} title=${filter ? "No node matches." : "This cluster has no nodes."} />`}
-    ${matching && matching.length > 0 && html`<${Table} cluster=${cluster.id} rows=${matching.slice(0, MOST_ROWS)} operable=${operable || byApi} byApi=${byApi} managed=${Boolean(service)} />`}
+    ${matching && matching.length > 0 && html`<${Table} cluster=${cluster.id} rows=${matching.slice(0, MOST_ROWS)} operable=${operable || byApi} byApi=${byApi} byApiOnly=${Boolean(service) || !operable} />`}
     ${matching && matching.length > MOST_ROWS && html`<p class="soft">The first ${MOST_ROWS} are shown; the filter finds the others.</p>`}
     ${
       all &&

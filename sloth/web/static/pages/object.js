@@ -95,7 +95,6 @@ function Live({ me, subject, summary, kind, query, about, children }) {
   function onApplied(plan) {
     setDraft(undefined)
     setWarnings(plan.warnings)
-    document.querySelector("main")?.focus() // the button that had it is gone
     navigate(link("Overview"))
   }
   const tabs = listTabs(subject)

@@ -38,7 +38,7 @@ const describeForecast = (cluster, { rule, summary, evidence, urgent }) => ({
   link: path`/clusters/${cluster}/analytics`,
 })
 
-/** Forecasts, then risks. A node whose disk has both gets one entry.
+/** Forecasts, then risks. A node whose disk has both gets one entry, which is accepted as a whole.
  * @param {string} cluster @param {any[]} findings @param {any[]} risks */
 function joinRisks(cluster, findings, risks) {
   const rest = new Set(risks)
@@ -73,9 +73,10 @@ export default function Overview(props) {
   const linked = data.api === "read"
   const hasLoad = (linked && !["pods", "nodes"].every((kind) => data.unread.includes(kind))) || data.machines === "read"
   const findings = (whole && forecast.data?.findings) || []
-  const risks = joinRisks(cluster.id, findings, data.risks.filter(isOpen))
+  const allRisks = joinRisks(cluster.id, findings, data.risks)
+  const risks = allRisks.filter(isOpen)
   const problems = data.problems.filter(isOpen)
-  const accepted = [...data.problems, ...data.risks].filter((concern) => !isOpen(concern))
+  const accepted = [...data.problems, ...allRisks].filter((concern) => !isOpen(concern))
   const shared = { cluster: cluster.id, linked, onFix, accepting }
   const facts = data.facts.filter((/** @type {string} */ fact) => !data.caveats.includes(fact))
   if (data.machines === "pending") facts.push("checking the machines over SSH…")

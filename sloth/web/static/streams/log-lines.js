@@ -1,7 +1,7 @@
 // The lines of a log as they arrive.
 import { formatCount, formatNumber } from "../lib/format.js"
 import { useFeed, useRetry } from "../lib/live.js"
-import { Failed, Status } from "../lib/parts.js"
+import { Empty, Failed, Status } from "../lib/parts.js"
 import { html, useLayoutEffect, useRef, useState } from "../vendor/ui.js"
 import { drawText } from "./log-text.js"
 
@@ -59,6 +59,8 @@ export function Lines({ message, prefix, several, raw, kept, children }) {
   const silent = `Nothing has been written${message.since || message.start || message.end ? " in this time" : ""}.`
   const nothing = message.filter ? `None of the last ${formatNumber(SEARCHED)} lines has this text.` : silent
   const isMixed = lines.some(({ source }) => source !== lines[0].source)
+  if (message.previous && feed.failure?.problems[0].code === "kube/no-pods")
+    return html`<${Empty} title="There is no previous run.">A container has a previous run only after a restart.<//>`
   if (feed.failure && !lines.length) return html`<${Failed} failure=${feed.failure} retry=${feed.retry} />`
   return html`<${Failed} failure=${feed.failure} retry=${feed.retry} />
     <div class="log ${several ? "several" : ""} ${isMixed ? "mixed" : ""}" role="log" aria-live="off" aria-label="Log" tabindex="0" ref=${box} onScroll=${track}>

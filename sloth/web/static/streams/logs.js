@@ -1,9 +1,9 @@
 // The logs of a pod, or of all pods of a workload, with the choice of container, time and filter.
 import { withQuery } from "../lib/api.js"
 import { formatNumber } from "../lib/format.js"
-import { Empty, loadStyle } from "../lib/parts.js"
+import { loadStyle } from "../lib/parts.js"
 import { useSettled } from "../objects/settled.js"
-import { findMainContainer, findPodSpec, groupKind, listContainerStatuses } from "../objects/subject.js"
+import { findMainContainer, findPodSpec, groupKind } from "../objects/subject.js"
 import { html, useState } from "../vendor/ui.js"
 import { Lines, SEARCHED } from "./log-lines.js"
 
@@ -61,8 +61,6 @@ export function Logs({ subject, causes, settings, processes, onChange, children 
   const tail = filter ? SEARCHED : kept
   const message = { open: "logs", cluster, kind: resource, name, ...chosen, colours: true, follow: follow && !isPast, tail }
   const isPod = groupKind(object) === "Pod"
-  const status = isPod && listContainerStatuses(object).find((each) => each.name === (container || main))
-  const hasOneRun = status && !status.restartCount && !status.lastState?.terminated
   /** @param {string} key */
   const set =
     (key) =>
@@ -93,12 +91,8 @@ export function Logs({ subject, causes, settings, processes, onChange, children 
       <a class="button" download href=${withQuery(`/api${address}/logs`, { ...chosen, download: true })}>Download</a>
       ${children}
     </div>
-    ${
-      previous && hasOneRun
-        ? html`<${Empty} title=${`Container ${status.name} has not restarted.`}>It has no previous run.<//>`
-        : html`<${Lines} key=${JSON.stringify([message, raw, kept])} ...${{ message, raw, kept }} prefix=${processes ? "" : name + (isPod ? "/" : "-")} several=${!isPod || container === "*"}>
-            ${kept < MANY && html`<button type="button" onClick=${() => onChange({ more: "true" })}>Show ${formatNumber(MANY)}</button>`}
-          <//>`
-    }
+    <${Lines} key=${JSON.stringify([message, raw, kept])} ...${{ message, raw, kept }} prefix=${processes ? "" : name + (isPod ? "/" : "-")} several=${!isPod || container === "*"}>
+      ${kept < MANY && html`<button type="button" onClick=${() => onChange({ more: "true" })}>Show ${formatNumber(MANY)}</button>`}
+    <//>
   </section>`
 }
