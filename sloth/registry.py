@@ -9,15 +9,17 @@ from __future__ import annotations
 
 import importlib
 from functools import cache
-from importlib.metadata import EntryPoints, entry_points
-from importlib.resources import files
 from pathlib import Path
-from typing import Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
-from sloth.contracts.distribution import Distribution
-from sloth.contracts.managed import Managed
-from sloth.contracts.provider import Provider
 from sloth.errors import InternalError, UsageError
+
+if TYPE_CHECKING:
+    from importlib.metadata import EntryPoints
+
+    from sloth.contracts.distribution import Distribution
+    from sloth.contracts.managed import Managed
+    from sloth.contracts.provider import Provider
 
 Kind = Literal["providers", "distributions", "addons", "agents"]
 # Whole codes, so that they can be found by searching for them.
@@ -27,7 +29,20 @@ _UNKNOWN: dict[Kind, str] = {
     "addons": "plugin/unknown-addon",
     "agents": "plugin/unknown-agent",
 }
-_read_entry_points = cache(entry_points)  # each call reads the metadata of every installed package
+
+
+@cache
+def _read_entry_points() -> EntryPoints:
+    """Read the metadata of every installed package."""
+    from importlib.metadata import entry_points  # slow to import
+
+    return entry_points()
+
+
+def _find_folder(kind: Kind) -> Path:
+    from importlib.resources import files  # slow to import
+
+    return Path(str(files(f"sloth.{kind}")))
 
 
 @cache
@@ -44,7 +59,7 @@ def list_bundled(kind: Kind) -> set[str]:
     if kind == "agents":
         return {"kubernetes"}  # in sloth.fleet, which does not load it from here
     sign = "addon.yaml" if kind == "addons" else "__init__.py"
-    return {entry.name for entry in files(f"sloth.{kind}").iterdir() if entry.is_dir() and (entry / sign).is_file()}
+    return {entry.name for entry in _find_folder(kind).iterdir() if entry.is_dir() and (entry / sign).is_file()}
 
 
 def _refuse_unknown(kind: Kind, name: str) -> None:
@@ -79,16 +94,18 @@ def _load(kind: Kind, name: str) -> Any:
 
 def provider(name: str) -> Provider:
     """Load a provider. Raises UsageError that names the known ones."""
-    return cast(Provider, _load("providers", name))
+    return cast("Provider", _load("providers", name))
 
 
 def distribution(name: str) -> Distribution:
     """Load a distribution. Raises UsageError that names the known ones."""
-    return cast(Distribution, _load("distributions", name))
+    return cast("Distribution", _load("distributions", name))
 
 
 def managed(name: str) -> Managed | None:
     """The distribution if it is a managed service; None for others, and for unknown names."""
+    from sloth.contracts.managed import Managed  # slow to import
+
     found = distribution(name) if name in names("distributions") else None
     return found if isinstance(found, Managed) else None
 
@@ -100,7 +117,7 @@ def agent(name: str) -> Any:
 
 def addons_folder() -> Path:
     """The folder of all bundled addons."""
-    return Path(str(files("sloth.addons")))
+    return _find_folder("addons")
 
 
 def addon(name: str) -> Path:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.applications.app import PART_OF, render_entry
 from sloth.applications.application import Application, has_own_database
 from sloth.applications.bucket import uses_garage
-from sloth.applications.build import IMAGE_PLACEHOLDER, Build, name_pull, with_build, with_image
+from sloth.applications.build import IMAGE_PLACEHOLDER, Build, with_build, with_image
 from sloth.applications.changed_texts import list_changed_texts
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
@@ -63,6 +63,7 @@ from sloth.applications.postgres import (
     lacks_password,
     without_restarts,
 )
+from sloth.applications.pull import name_pull
 from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
 from sloth.applications.revisions import Revisions
 from sloth.applications.service_wait import with_wait

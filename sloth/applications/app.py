@@ -28,10 +28,10 @@ from sloth.applications.pods import SECOND_POD
 from sloth.applications.postgres import DATABASE, OPERATOR, OPERATOR_NAMESPACE, has_replicas, render_database
 from sloth.applications.texts import Secrets, Variables, escape, has_reference, list_text_errors
 from sloth.catalogue.folder import APP, POSTGRES, read_template
-from sloth.catalogue.ingress import name_entry_point
 from sloth.catalogue.render import KEEP
 from sloth.catalogue.source import Object
 from sloth.model.autoscaling import forbid_eviction
+from sloth.model.bundled import name_entry_point
 from sloth.model.copies import COPY_OF
 from sloth.model.spec import EMPTY, AddonSpec
 

@@ -9,17 +9,18 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urljoin, urlsplit
 
-from sloth.applications.build import run_in_busybox
 from sloth.applications.domain import choose_host
 from sloth.applications.failure import Failures
 from sloth.applications.journal import read_journal
 from sloth.applications.marker import find_marker_data, read_configuration
 from sloth.applications.pods import find_web, get_container, list_live_pods
+from sloth.applications.pull import run_in_busybox
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError
 from sloth.kube.kstatus import health
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 
@@ -121,7 +122,8 @@ class FrontPage:
         """Return the head of the response, or "" for none. No NetworkPolicy applies to a port-forward."""
         seconds = stretched(_RESPONSE_SECONDS)
         try:
-            opened = self._client.dial(name_of(pod), _find_port(pod), self._app.namespace)
+            with marking_probes():
+                opened = self._client.dial(name_of(pod), _find_port(pod), self._app.namespace)
         except ApiError as error:
             if error.status != 403:
                 raise

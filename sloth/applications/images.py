@@ -17,7 +17,6 @@ from sloth.applications.marker import (
     WORKLOADS,
     Configuration,
     find_marker_data,
-    is_marker,
     read_configuration,
     read_deployed,
     read_marker,
@@ -65,19 +64,6 @@ class Switched:
             changes.append(replace(change, action="run", hook="migrate") if kind == "Job" else change)
         results = [AddonPlan(name=name, version=version, objects=tuple(changes)).as_result()] if changes else []
         return {"cluster": cluster, "addons": {name: version}, "changes": results, "seconds": round(seconds, 1)}
-
-
-def find_applications(client: Client, namespace: str) -> list[Application]:
-    """List the applications whose revisions are stored in a namespace. Raises ApiError."""
-    found = []
-    for item in client.list("configmaps", namespace, labels=LABEL):
-        name, data = item["metadata"]["labels"][LABEL], item.get("data") or {}
-        if is_marker(name, {**item, "kind": "ConfigMap"}) and (configuration := read_configuration(data)):
-            deployed = read_deployed(data)
-            # The name and the namespace come from the object, so that an edited revision cannot point to another application.
-            app = replace(configuration.application, name=name, namespace=namespace)
-            found.append(replace(app, image=deployed[0]) if deployed else app)
-    return found
 
 
 def load_configuration(app: Application, client: Client, marker: dict[str, str]) -> Configuration:

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from sloth.applications.app import COMPONENT, PART_OF, select_pods
 from sloth.applications.application import Application
-from sloth.applications.build import inspect_image, name_public_busybox
 from sloth.applications.domain import list_addresses
 from sloth.applications.failure import Failures
 from sloth.applications.image_folders import discards_files, is_temporary, list_unkept, parse_folders
@@ -27,16 +26,17 @@ from sloth.applications.pods import (
     replaces_pods,
 )
 from sloth.applications.postgres import CLUSTERS, is_replicated
+from sloth.applications.pull import inspect_image, name_public_busybox
 from sloth.catalogue.guard import list_losses
 from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.audit.auditor import marking_probes
 from sloth.kube.threads import together
 from sloth.model.addon_plan import AddonLoss, Needs
 from sloth.model.addon_settings import ServiceWait
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.limits import stretched
 from sloth.model.words import printable
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -20,7 +20,7 @@ from sloth.applications.image_folders import parse_folders
 from sloth.applications.pods import find_web, get_container
 from sloth.applications.service_wait import with_wait
 from sloth.catalogue.placement import identify
-from sloth.catalogue.render import MARKER_SUFFIX, labelled
+from sloth.catalogue.render import LABEL, MARKER_SUFFIX, labelled
 from sloth.catalogue.source import Object
 from sloth.files.prepared_types import prepare
 from sloth.model.addon_settings import ServiceWait
@@ -142,3 +142,16 @@ def with_deployed(name: str, objects: Sequence[Object], deployed: tuple[str, Bui
         return list(objects)
     rendered = {identify(item): item for item in configuration.render(*deployed)}
     return [rendered.get(identify(item), item) for item in objects]
+
+
+def find_applications(client: Client, namespace: str) -> list[Application]:
+    """List the applications whose revisions are stored in a namespace. Raises ApiError."""
+    found = []
+    for item in client.list("configmaps", namespace, labels=LABEL):
+        name, data = item["metadata"]["labels"][LABEL], item.get("data") or {}
+        if is_marker(name, {**item, "kind": "ConfigMap"}) and (configuration := read_configuration(data)):
+            deployed = read_deployed(data)
+            # The name and the namespace come from the object, so that an edited revision cannot point to another application.
+            app = replace(configuration.application, name=name, namespace=namespace)
+            found.append(replace(app, image=deployed[0]) if deployed else app)
+    return found

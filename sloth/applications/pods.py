@@ -10,11 +10,11 @@ from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object
 from sloth.kube.api import selector_text
-from sloth.kube.applying.plan import Change
-from sloth.kube.applying.proposal import Proposal
 
 if TYPE_CHECKING:
     from sloth.kube import Client
+    from sloth.kube.applying.plan import Change
+    from sloth.kube.applying.proposal import Proposal
 
 CONTAINER = "app"
 SECOND_POD = "sloth.dev/second-pod"  # annotation of a site's Deployment that has two pods only by default

@@ -33,6 +33,7 @@ from sloth.kube import ApiError
 from sloth.kube.kstatus import conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import sleep
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
@@ -158,7 +159,7 @@ class Replicas:
         pod = self._look_up("pods", f"{self.name}-0")
         if not (pod and is_replicated(pod) and _is_running(pod)):
             return ""
-        with suppress(KubernetesError, ConnectError):  # its node may be down
+        with suppress(KubernetesError, ConnectError), marking_probes():  # its node may be down
             return self._run("state", client=self.client.with_timeout(stretched(_STATE_SECONDS))).stdout.decode().strip()
         return ""
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.kstatus import conditions
 from sloth.kube.wire import Object
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -55,7 +56,8 @@ def _name_slot(replica: str) -> str:
 
 
 def _ask(client: Client, namespace: str, primary: str, query: str) -> str:
-    done = client.with_timeout(stretched(_SECONDS)).exec(primary, [*_PSQL, query], namespace, container="postgres")
+    with marking_probes():
+        done = client.with_timeout(stretched(_SECONDS)).exec(primary, [*_PSQL, query], namespace, container="postgres")
     if done.code:
         hint = f"sloth kube logs {primary} --namespace {namespace}"
         raise KubernetesError("addons/postgres-replicas", f"the primary {namespace}/{primary} does not respond", hint=hint)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.app import PART_OF
 from sloth.applications.application import Application
-from sloth.applications.build import Build, complete_folders, identify_version, pull_image
+from sloth.applications.build import Build, identify_version
 from sloth.applications.failure import Failures
 from sloth.applications.front_page import FrontPage
 from sloth.applications.journal import Journal, read_journal, update_journal
@@ -33,6 +33,7 @@ from sloth.applications.migration import Migrator
 from sloth.applications.pods import find_web, get_container, is_exclusive, list_own
 from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
 from sloth.applications.postgres import create_extensions, find_server, is_database_object
+from sloth.applications.pull import complete_folders, pull_image
 from sloth.applications.replicas import Replicas
 from sloth.applications.rollout import await_rollouts
 from sloth.applications.stopping import pause_jobs, resume_jobs, stop_pods

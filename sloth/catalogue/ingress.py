@@ -9,7 +9,7 @@ from sloth import registry
 from sloth.catalogue.folder import addon_of
 from sloth.catalogue.site_address import choose_node, choose_nodes, rank_lifetime
 from sloth.clouds.node_identity import cloud_named
-from sloth.model.bundled import INGRESS, INGRESS_PORTS, has_bundled_ingress
+from sloth.model.bundled import INGRESS, INGRESS_PORTS, has_bundled_ingress, name_entry_point
 from sloth.model.cluster import Cluster
 from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
@@ -123,10 +123,6 @@ def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
         return {"ingress.ip": str(ip_address(address))}
     except ValueError:
         return {"ingress.hostname": address.lower()}
-
-
-def name_entry_point(port: int) -> str:
-    return f"tcp-{port}"
 
 
 def tcp_facts(spec: ClusterSpec, proxy_network: str = "") -> dict[str, list[Any]]:

@@ -30,7 +30,9 @@ def register(app: typer.Typer) -> None:
 
         Where a field has the name of a command, write it in full: `spec.backup`.
         """
-        root = get_command(app)
+        from sloth.cli import main  # which loads this module
+
+        root = get_command(main.app)
         if not words:
             return _as_outcome(format_all(root) if everything else format_overview(root))
         line = split_line(root, words)

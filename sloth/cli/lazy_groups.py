@@ -1,8 +1,9 @@
-"""Command groups whose modules are imported on first use, so that other commands start faster."""
+"""Commands whose modules are imported on first use, so that other commands start faster."""
 
 from __future__ import annotations
 
-from collections.abc import MutableMapping
+from collections import UserDict
+from functools import cache, cached_property
 from importlib import import_module
 from typing import Any
 
@@ -12,26 +13,30 @@ from typer.main import get_group
 from sloth.runtime.command import Group
 
 
+class LazyCommands(UserDict[str, Any]):
+    """The commands that `register(app)` in a module adds, by name."""
+
+    def __init__(self, module: str) -> None:
+        self._module = module
+
+    @cached_property
+    def data(self) -> dict[str, Any]:  # type: ignore[override]
+        return dict(get_group(_register(self._module)).commands)
+
+
 def add_group(app: typer.Typer, name: str, module: str, text: str) -> None:
     """Add a command group. `register(group)` in `module` adds its commands on first use. `text` = its help."""
 
     class LazyGroup(Group):
-        _loaded: MutableMapping[str, Any] | None = None
-
-        @property
-        def commands(self) -> MutableMapping[str, Any]:
-            if self._loaded is None:
-                self._loaded = _registered(module)
-            return self._loaded
-
-        @commands.setter
-        def commands(self, value: MutableMapping[str, Any]) -> None:
-            """Commands that are registered without an import: none."""
+        def __init__(self, **settings: Any) -> None:
+            super().__init__(**settings)
+            self.commands = LazyCommands(module)
 
     app.add_typer(typer.Typer(cls=LazyGroup, no_args_is_help=True, help=text), name=name)
 
 
-def _registered(module: str) -> MutableMapping[str, Any]:
+@cache
+def _register(module: str) -> typer.Typer:
     whole = typer.Typer()
     import_module(module).register(whole)
-    return get_group(whole).commands
+    return whole

@@ -1,4 +1,4 @@
-"""`sloth`: registers all commands, which import heavy modules themselves."""
+"""`sloth`: the root of the command line. Commands are registered on first use, and import heavy modules themselves."""
 
 from __future__ import annotations
 
@@ -8,41 +8,13 @@ from typing import Annotated
 import typer
 
 from sloth import __version__
-from sloth.cli import (
-    analytics,
-    approve,
-    ask,
-    conformance,
-    explain,
-    git,
-    init,
-    kubeconfig,
-    list_clusters,
-    mcp,
-    scan,
-    ssh,
-    ui,
-    validate,
-)
-from sloth.cli import help as help_command
 from sloth.cli.kube import typer_command as kube
 from sloth.cli.lazy_groups import add_group
-from sloth.cli.offboard import command as offboard
 from sloth.cli.root import Root
-from sloth.cluster import down_command as down
-from sloth.cluster import plan_command as plan
-from sloth.cluster import up_command as up
 from sloth.commit import find_commit
 from sloth.model.commands import GROUPS
 from sloth.model.options import Options
-from sloth.operations.doctor import command as doctor
-from sloth.operations.export import command as export
 from sloth.operations.health import command as health
-from sloth.operations.maintain import command as maintain
-from sloth.operations.outdated import command as outdated
-from sloth.operations.power import command as power
-from sloth.operations.recover import command as recover
-from sloth.operations.state import unlock_command as unlock
 from sloth.runtime.run_command import configure_streams, output_lost
 
 app = typer.Typer(
@@ -72,22 +44,7 @@ def _root(
     """One YAML file, one command, one highly available Kubernetes cluster."""
 
 
-for module in (init, validate, plan, up, health, recover, ssh, kubeconfig, export, down, doctor, unlock, explain):
-    module.register(app)
-help_command.register(app)
-list_clusters.register(app)
-power.register(app)
-maintain.register(app)
-offboard.register(app)
-outdated.register(app)
-git.register(app)
-ui.register(app)
-conformance.register(app)
-ask.register(app)
-approve.register(app)
-analytics.register(app)
-mcp.register(app)
-scan.register(app)
+health.register(app)  # the root reads the common options from `status`
 for name, (home, text) in GROUPS.items():
     add_group(app, name, home, text)
 kube.register(app, "Look at and change what is in a cluster: get, apply, logs ...")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import pairwise
@@ -12,6 +13,7 @@ from typer._click import exceptions as click
 from typer.core import TyperGroup
 
 from sloth.cli.command_line import CommandLine, cut_at_dashes, lacks_dash, split_line
+from sloth.cli.lazy_groups import LazyCommands
 from sloth.model.options import Options
 from sloth.model.words import printable
 from sloth.runtime.help_text import format_overview
@@ -23,6 +25,10 @@ _NOT_FOR_KUBE = ("--file", "--log-format", "--verbose", "--timeout-factor", "--l
 
 class Root(TyperGroup):
     """Reports Typer's usage errors as sloth's own, with exit code 2."""
+
+    def __init__(self, **settings: Any) -> None:
+        super().__init__(**settings)
+        self.commands = ChainMap(self.commands, LazyCommands("sloth.cli.top_commands"))
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
         formatter.write(format_overview(self))

@@ -13,7 +13,6 @@ from sloth.model.options import Options, Outcome
 from sloth.model.redaction import redact
 from sloth.model.secret_guesses import work_for_owner
 from sloth.runtime.run_command import show_outcome
-from sloth.runtime.second_spec import remember_unapplied
 from sloth.runtime.spec import load
 from sloth.web.serve import Started, TeamSettings, serve_owner, serve_team
 
@@ -23,6 +22,8 @@ def start(options: Options, team: TeamSettings, *, demo: bool, port: int | None,
     _check_options(options, team, demo=demo, port=port)
     cluster = options.cluster
     if options.files or options.env:
+        from sloth.runtime.second_spec import remember_unapplied  # loads the engine
+
         loaded = load(options)
         cluster = loaded.spec.name
         remember_unapplied(options, loaded)

@@ -6,7 +6,7 @@ Text from specs, clouds and nodes is escaped, so that it cannot become links, im
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Sequence
 from io import StringIO
 from typing import Any
 
@@ -15,6 +15,7 @@ from rich.console import Console
 from sloth.cluster.aftermath import Aftermath
 from sloth.cluster.plan_table import show_plan
 from sloth.errors import ManyErrors, SlothError
+from sloth.model.markdown import code, fenced
 from sloth.model.redaction import redact
 from sloth.model.up_plan import UpPlan
 from sloth.model.words import name_some, pluralize, printable
@@ -106,22 +107,6 @@ def plain(text: str) -> str:
     """Escape text for Markdown and put it on one line, so that it is also safe in a table cell."""
     one = " ".join(redact(text).split())
     return _MARKUP.sub(r"\\\1", one.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;"))
-
-
-def code(text: str) -> str:
-    """Format text as inline code, even if the text contains backticks."""
-    one = " ".join(redact(text).split()) or " "
-    fence = "`" * (max((len(run) for run in re.findall("`+", one)), default=0) + 1)
-    pad = " " if one.startswith("`") or one.endswith("`") else ""
-    return f"{fence}{pad}{one}{pad}{fence}"
-
-
-def fenced(lines: Iterable[str]) -> list[str]:
-    """Wrap lines in a code block whose fence is longer than any run of backticks in the lines."""
-    body = list(lines)
-    longest = max((len(run) for line in body for run in re.findall("`+", line)), default=0)
-    fence = "`" * max(3, longest + 1)
-    return [f"{fence}text", *body, fence]
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:

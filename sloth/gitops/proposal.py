@@ -19,7 +19,6 @@ from sloth.kube.audit.auditor import person
 from sloth.kube.audit.own_changes import describe_change, log_change
 from sloth.kube.merge_patch import difference
 from sloth.model.options import Options
-from sloth.operations.reconcile.preview import Run, list_spec_lines, list_spec_risks, rehearse_quietly
 from sloth.runtime.git_files import GitFiles, open_files, refuse_new_references
 from sloth.runtime.git_objects import open_client
 from sloth.runtime.git_source import GitSource, fetch_source
@@ -105,6 +104,8 @@ def _check_edits(source: GitSource, edits: Mapping[str, Blob | None]) -> None:
 
 def _make_plan(options: Options, files: GitFiles) -> tuple[list[str], list[str], list[str]]:
     """Lines, risks and warnings. A cluster that cannot be reached is no reason to refuse: the change may be its cure."""
+    from sloth.operations.reconcile.preview import Run, list_spec_lines, list_spec_risks, rehearse_quietly  # loads the engine
+
     cluster = files.source.cluster
     record = state_of(options, cluster).load()
     if record is None or record.kubeconfig is None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from sloth.cluster.summary import code, fenced
+from sloth.model.markdown import code, fenced
 from sloth.model.redaction import redact
 from sloth.model.words import printable
 

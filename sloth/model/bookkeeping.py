@@ -1,4 +1,4 @@
-"""Marks the requests that only maintain a lock or a note of sloth, so that the audit log can leave the requests out."""
+"""Marks the requests that sloth sends for itself, so that the audit log does not show them as a person's actions."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 IS_BOOKKEEPING: ContextVar[bool] = ContextVar("bookkeeping", default=False)
+IS_PROBE: ContextVar[bool] = ContextVar("probe", default=False)
 
 
 @contextmanager
@@ -17,3 +18,13 @@ def bookkeeping() -> Iterator[None]:
         yield
     finally:
         IS_BOOKKEEPING.reset(token)
+
+
+@contextmanager
+def marking_probes() -> Iterator[None]:
+    """Mark the calls of this block as sloth's own probes, which connect to a pod only to read something."""
+    token = IS_PROBE.set(True)
+    try:
+        yield
+    finally:
+        IS_PROBE.reset(token)

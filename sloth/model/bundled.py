@@ -113,3 +113,8 @@ def has_bundled_ingress(spec: ClusterSpec) -> bool:
     components = BUNDLED.get(spec.kubernetes.distribution, ())
     controllers = [component for component in components if component.addon and INGRESS in component.provides]
     return any(is_enabled(controller, spec) for controller in controllers)
+
+
+def name_entry_point(port: int) -> str:
+    """Return the name of Traefik's entry point for a further TCP port."""
+    return f"tcp-{port}"

@@ -51,7 +51,7 @@ observer.observe(document, { subtree: true, childList: true, characterData: true
 """
 
 
-def _make_large_pod(number: int, restarts: int = 0) -> dict[str, Any]:
+def make_large_pod(number: int, restarts: int = 0) -> dict[str, Any]:
     """About 9 kB, as pods of real clusters have."""
     pod: dict[str, Any] = make_pod(number, restarts)
     pod["spec"]["containers"][0]["env"] = _VARIABLES
@@ -59,7 +59,7 @@ def _make_large_pod(number: int, restarts: int = 0) -> dict[str, Any]:
     return pod
 
 
-class _QuickKube(FakeKube):
+class QuickKube(FakeKube):
     """Serves pages of pods from a snapshot. FakeKube sorts all objects again for each page."""
 
     def answer(self, method: str, target: str, headers: dict[str, str], body: bytes) -> Reply:
@@ -173,6 +173,6 @@ def run(sloth: str) -> dict[str, object]:
             for name, options in {"ui-start": (), "ui-start-demo": ("--demo",)}.items():
                 results[name] = _take_medians([_measure_start(sloth, browser, kube, *options) for _ in range(3)])
         for pods, rounds in SIZES.items():
-            with _QuickKube() as kube, _keep_changing(Churn(kube, pods, _make_large_pod)):
+            with QuickKube() as kube, _keep_changing(Churn(kube, pods, make_large_pod)):
                 results[f"ui-pods-{pods}"] = _take_medians([_measure_table(sloth, browser, kube) for _ in range(rounds)])
     return results

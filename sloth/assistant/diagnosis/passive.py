@@ -14,7 +14,7 @@ from sloth.fleet.allowed import read_allowed
 from sloth.fleet.scope import Scope
 from sloth.health.applications.verdict import Verdict
 from sloth.health.logs.dated import DatedLine
-from sloth.kube.wire import Object
+from sloth.kube.wire import Object, dumps
 from sloth.kube.workloads.verdict import judge
 from sloth.kube.workloads.view import Map, part
 
@@ -94,11 +94,22 @@ class SurveyReader(PassiveReader):
             return await super()._read(kind, namespace, **options)
         pods: Objects = []
         seen: set[Hashable] = set()
+        shared: dict[bytes, Any] = {}
         refused: list[str] = []
         async for pod in read_allowed(self.client, kind, namespace, refused):
             pod["metadata"].pop("managedFields", None)
             likeness = pod["metadata"]["namespace"], frozenset(get_labels(pod).items()), judge(pod, self.now)
             if len(pods) < EXACT_PODS or likeness not in seen:
-                pods.append(pod)
+                pods.append(_share_parts(pod, shared))
             seen.add(likeness)
         return None if refused else pods
+
+
+def _share_parts(pod: Object, shared: dict[bytes, Any]) -> Object:
+    """Keep each list of variables, volumes and the like once for all pods. Replicas differ in few of them."""
+    spec = pod.get("spec") or {}
+    for holder in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()), spec):
+        for key, value in holder.items():
+            if isinstance(value, list | dict) and key not in ("containers", "initContainers"):
+                holder[key] = shared.setdefault(dumps(value), value)
+    return pod

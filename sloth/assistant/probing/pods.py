@@ -13,8 +13,8 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from sloth.assistant.probing.outcome import Outcome, ProbeTimeout, refuse
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.audit.auditor import marking_probes
 from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.model.bookkeeping import marking_probes
 
 _SECONDS, _MOST_BYTES, _MOST_SOCKETS = 15, 256 << 10, 200
 _TIMED_OUT, _NOT_EXECUTABLE, _NOT_FOUND, _TERMINATED = 124, 126, 127, 143

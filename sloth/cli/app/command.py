@@ -16,7 +16,7 @@ from sloth.runtime.duration_option import Duration
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
-    from sloth.cli.app.namespaced import Access
+    from sloth.cli.app.access import Access
 
 _YEAR = 365 * 86400.0
 Name = Annotated[str, typer.Argument(metavar="[NAME]", help="The application. Default: the only one.", show_default=False)]
@@ -100,12 +100,16 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Deploy an image: migration, site, workers and jobs. It is kept until you edit `image` in the spec."""
-        from sloth.cli.app.namespaced import deploy_image, find_kube_target
-        from sloth.operations.addons.app_actions import deploy_app
+        from sloth.cli.app.access import find_kube_target
 
-        work = partial(deploy_app, name=name, image=image, yes=yes, lose_volumes=lose_volumes)
         if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
+            from sloth.cli.app.namespaced import deploy_image
+
             work = partial(deploy_image, target=target, name=name, image=image, lose_volumes=lose_volumes)
+        else:
+            from sloth.operations.addons.app_actions import deploy_app
+
+            work = partial(deploy_app, name=name, image=image, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
     @verb(group, "rollback")
@@ -123,15 +127,19 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Take site, workers and jobs back to the previous deploy. No migration is undone."""
-        from sloth.cli.app.namespaced import find_kube_target, roll_back_image
-        from sloth.operations.addons.app_actions import roll_back_app
+        from sloth.cli.app.access import find_kube_target
 
-        work = partial(roll_back_app, name=name, to=to, yes=yes, lose_volumes=lose_volumes, secrets=secrets)
         if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
+            from sloth.cli.app.namespaced import roll_back_image
+
             needs_history = bool(to or secrets)
             work = partial(
                 roll_back_image, target=target, name=name, yes=yes, lose_volumes=lose_volumes, needs_history=needs_history
             )
+        else:
+            from sloth.operations.addons.app_actions import roll_back_app
+
+            work = partial(roll_back_app, name=name, to=to, yes=yes, lose_volumes=lose_volumes, secrets=secrets)
         return run_destructive(options, work, dry_run=dry_run)
 
 
@@ -141,7 +149,7 @@ def _register_pod_commands(group: typer.Typer) -> None:
         options: Options, name: Name = "", *, kubeconfig: Kubeconfig = None, context: Context = "", namespace: Namespace = ""
     ) -> Outcome:
         """Replace the pods of the site and its workers, in the version that runs."""
-        from sloth.cli.app.pods import restart_app
+        from sloth.cli.app.namespaced import restart_app
 
         return restart_app(options, name, _read_access(kubeconfig, context, namespace))
 
@@ -204,7 +212,7 @@ def _register_credential_commands(group: typer.Typer) -> None:
 
 
 def _read_access(kubeconfig: Path | None, context: str, namespace: str) -> Access:
-    from sloth.cli.app.namespaced import Access
+    from sloth.cli.app.access import Access
 
     return Access(kubeconfig, context, namespace)
 

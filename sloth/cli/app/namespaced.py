@@ -1,113 +1,41 @@
-"""Runs `sloth app` with only a kubeconfig, from the revision that is stored in the application's namespace."""
+"""Deploys, rolls back and restarts through the API alone, from the revision that is stored in the application's namespace."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.applications.application import Application, list_applications
-from sloth.applications.images import ImageChange, change_image, find_applications
-from sloth.applications.losses import inspect_running, list_live_losses
+from sloth.applications.application import Application
+from sloth.applications.images import ImageChange, change_image
+from sloth.applications.journal import lock_application
+from sloth.applications.losses import inspect_running, list_live_losses, refuse_lossy_restart
 from sloth.applications.marker import read_marker
 from sloth.applications.pods import list_own
+from sloth.applications.switch import Switch
 from sloth.catalogue.consent import describe_losses, refuse_addons, select_consenting
 from sloth.catalogue.folder import name_image_version
+from sloth.cli.app.access import Access, choose_deployed, list_deployed
+from sloth.cli.app.pods import find_app
 from sloth.cli.kube.target import KubeTarget
 from sloth.engine.stop import Stop
 from sloth.errors import UsageError
-from sloth.kube import ApiError
-from sloth.kube.kubeconfig import load
 from sloth.kube.retry import patiently
 from sloth.kube.snapshot import read_ahead, remembering_reads
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
-from sloth.operations.addons.app_actions import refuse_bare_tag, report_deploy, split_name_and_image
+from sloth.operations.addons.deploy_words import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.runtime.api_transport import CheckBeforeRequest
 from sloth.runtime.audit import WriteLog
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.spec import known_spec, peek_record
-from sloth.runtime.spec_search import names_cluster
 from sloth.runtime.waivers import ask_waiver
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-
-
-@dataclass(frozen=True)
-class Access:
-    """The options that select a kubeconfig in place of the spec and the state."""
-
-    kubeconfig: Path | None = None
-    context: str = ""
-    namespace: str = ""
-
-
-NO_ACCESS = Access()
-
-
-def find_kube_target(options: Options, access: Access) -> KubeTarget | None:
-    """Return the kubeconfig's target, or None if the command works with the spec and the state. Raises SlothError."""
-    if access.kubeconfig or access.context:
-        return KubeTarget(options, namespace=access.namespace, context=access.context, kubeconfig=access.kubeconfig)
-    if not (options.cluster or options.env or options.files) and (context := _find_implied_context(options)):
-        options.user.notify(f"using the context {context} of the kubeconfig")
-        return KubeTarget(options, namespace=access.namespace, context=context)
-    if access.namespace:
-        summary = "--namespace needs --kubeconfig or --context, because the spec already names the namespace"
-        raise UsageError("usage/command-line", summary, hint="sloth app deploy --help")
-    return None
-
-
-def _find_implied_context(options: Options) -> str:
-    """Return the current context if there is no spec, or if this computer lacks the state and has an application's login."""
-    if not names_cluster(options):
-        return load().current
-    spec = known_spec(options).spec
-    if (record := peek_record(options, spec.name)) and record.founded:
-        return ""
-    config = load()
-    context = config.contexts.get(config.current, {})
-    is_member = any(app.namespace == context.get("namespace") for app in list_applications(spec))
-    return config.current if is_member and context.get("cluster") == spec.name else ""
-
-
-def list_deployed(target: KubeTarget, name: str) -> list[Application]:
-    """List the applications in the target's namespace. A name is also looked for in its own namespace. Raises SlothError."""
-    with target.client(warns=False) as client, patiently(target.say):
-        for namespace in dict.fromkeys(filter(None, [client.namespace, "" if target.namespace else name])):
-            try:
-                apps = find_applications(client, namespace)
-            except ApiError as error:
-                if error.status != 403:
-                    raise
-                continue
-            if apps and (not name or namespace == client.namespace or any(app.name == name for app in apps)):
-                return apps
-        raise UsageError(
-            "addons/not-installed",
-            f"this kubeconfig has access to no application in the namespace {client.namespace}",
-            detail="The credential may have been revoked, or may need --namespace. "
-            "An application that sloth 0.4.0 deployed needs one `sloth up` first.",
-            hint="sloth app deploy --help",
-        )
-
-
-def choose_deployed(apps: list[Application], name: str) -> Application:
-    """Return the application with this name, or the only one. Raises UsageError."""
-    fitting = [app for app in apps if name in ("", app.name)]
-    if len(fitting) == 1:
-        return fitting[0]
-    summary = f"the namespace {apps[0].namespace} has " + (
-        f"no application `{name}`" if name else "several applications: name one"
-    )
-    raise UsageError("addons/not-installed", summary, detail=", ".join(app.name for app in apps), hint="sloth app deploy --help")
 
 
 @contextmanager
@@ -177,3 +105,12 @@ def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, 
         raise refuse_addons(refused)
     for loss in losses:
         options.user.warn(loss.text)
+
+
+def restart_app(options: Options, name: str, access: Access) -> Outcome:
+    """Raises SlothError."""
+    app, _, target = find_app(options, [name], (), "restart", access)
+    with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
+        refuse_lossy_restart(app, client)
+        Switch(app, client, target.say).restart()
+    return Outcome("AppRestarted", data={"app": app.name}, text=f"{app.name} was restarted")

@@ -21,7 +21,7 @@ from sloth.applications.service_wait import add_wait
 from sloth.applications.texts import escape
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
-from sloth.cli.app.namespaced import NO_ACCESS, Access
+from sloth.cli.app.access import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, is_interactive
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.exec import pass_stdin_on, run_process

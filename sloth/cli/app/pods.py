@@ -1,4 +1,4 @@
-"""`sloth app logs`, `exec` and `restart`, and the way from a name to the application's pods."""
+"""`sloth app logs` and `exec`, and the way from a name to the application's pods."""
 
 from __future__ import annotations
 
@@ -11,14 +11,12 @@ import msgspec
 
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.application import Application, list_applications
-from sloth.applications.journal import lock_application, read_journal
-from sloth.applications.losses import refuse_lossy_restart
+from sloth.applications.journal import read_journal
 from sloth.applications.pods import CONTAINER
 from sloth.applications.postgres import find_primary
-from sloth.applications.switch import Switch
 from sloth.catalogue.folder import APP
 from sloth.catalogue.source import Object
-from sloth.cli.app.namespaced import NO_ACCESS, Access, choose_deployed, find_kube_target, list_deployed, open_interruptible
+from sloth.cli.app.access import NO_ACCESS, Access, choose_deployed, find_kube_target, list_deployed
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.exec import run_process
 from sloth.cli.kube.verbs.logs import Which, print_logs
@@ -26,7 +24,6 @@ from sloth.errors import UsageError
 from sloth.kube.workloads.log_lines import LogOptions
 from sloth.model.options import Options, Outcome
 from sloth.model.words import format_age
-from sloth.operations.addons.app_actions import choose_application, find_cluster
 
 
 def find_app(
@@ -41,6 +38,8 @@ def find_app(
     if target:
         apps, installed = list_deployed(target, name), None
     else:
+        from sloth.operations.addons.app_actions import choose_application, find_cluster  # a credential needs no engine
+
         loaded, record = find_cluster(options)
         apps, installed = list_applications(loaded.spec), record.addons if record else {}
         if verb == "psql" and (name or not apps):
@@ -99,15 +98,6 @@ def _show_saved(app: Application, process: str, lines: Sequence[str], what: str,
         raise UsageError("addons/no-previous", f"{app.name} has no saved log of {what}", hint=f"sloth app logs {app.name}")
     lines = lines if tail is None else lines[max(0, len(lines) - tail) :]
     return Outcome("AppLog", data={"app": app.name, "lines": list(lines)}, text="\n".join(lines))
-
-
-def restart_app(options: Options, name: str, access: Access) -> Outcome:
-    """Raises SlothError."""
-    app, _, target = find_app(options, [name], (), "restart", access)
-    with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
-        refuse_lossy_restart(app, client)
-        Switch(app, client, target.say).restart()
-    return Outcome("AppRestarted", data={"app": app.name}, text=f"{app.name} was restarted")
 
 
 def run_in_pod(

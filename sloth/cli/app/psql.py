@@ -14,7 +14,7 @@ from sloth.applications.application import Application
 from sloth.applications.commands import spell_for_run
 from sloth.applications.dump import DumpLoader, detect_format, refuse_dump
 from sloth.applications.postgres import CONTAINER, Primary, find_primary
-from sloth.cli.app.namespaced import NO_ACCESS, Access
+from sloth.cli.app.access import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, run_attached
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError

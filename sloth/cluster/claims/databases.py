@@ -22,6 +22,7 @@ from sloth.kube import Client
 from sloth.kube.kstatus import health
 from sloth.kube.threads import sleep
 from sloth.kube.workloads.verdict import list_statuses
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
@@ -208,7 +209,7 @@ def _accepts_connections(client: Client, namespace: str, name: str) -> bool:
 
     The pod's status is not enough, because after a restore of etcd it can still be the status from the backup.
     """
-    with suppress(SlothError):
+    with suppress(SlothError), marking_probes():
         return client.exec(f"{name}-0", ["pg_isready", "--quiet"], namespace).code == 0
     return False
 

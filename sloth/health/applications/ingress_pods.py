@@ -16,6 +16,7 @@ from sloth.errors import ConnectError
 from sloth.health.applications.visit import SECONDS, Exchange
 from sloth.health.pods import NAMESPACE
 from sloth.kube.workloads.view import Map, number, part, parts, text
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -77,7 +78,7 @@ def _describe_pod(pod: Map, ingress_class: str) -> IngressPod:
 def read_statuses(client: Client, pod: IngressPod) -> Statuses | None:
     """Return the requests since the pod started; None if its metrics are switched off. Raises SlothError."""
     try:
-        with client.dial(pod.name, pod.metrics_port, NAMESPACE) as tunnel:
+        with marking_probes(), client.dial(pod.name, pod.metrics_port, NAMESPACE) as tunnel:
             response = Exchange(tunnel, time.monotonic() + stretched(SECONDS)).get("localhost", "/metrics")
             body = response.read()
         page = gzip.decompress(body) if response.getheader("Content-Encoding") == "gzip" else body

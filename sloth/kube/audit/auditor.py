@@ -9,9 +9,7 @@ from __future__ import annotations
 import logging
 import secrets
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -21,21 +19,11 @@ from sloth.kube.audit.journal import Journal
 from sloth.kube.request import is_dry
 from sloth.kube.telemetry.observer import About, Begun, Outcome
 from sloth.model.author import find_author, person
+from sloth.model.bookkeeping import IS_PROBE
 
 __all__ = ["Auditor", "describe", "person", "result_of"]
 
 _log = logging.getLogger(__name__)
-_IS_PROBE: ContextVar[bool] = ContextVar("is_probe", default=False)
-
-
-@contextmanager
-def marking_probes() -> Iterator[None]:
-    """Mark the calls of this block as sloth's own probes, which run a command in a pod only to read something."""
-    token = _IS_PROBE.set(True)
-    try:
-        yield
-    finally:
-        _IS_PROBE.reset(token)
 
 
 class Auditor:
@@ -99,7 +87,7 @@ def describe(about: About, by: str = "") -> dict[str, Any]:
         "path": "" if subject.kind else _redact_path(about.request.path),
         "dry_run": is_dry(about.request),
         "plan": about.plan,
-        **({"probe": True} if _IS_PROBE.get() else {}),
+        **({"probe": True} if IS_PROBE.get() else {}),
     }
 
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -16,6 +17,21 @@ from sloth.files.presence import is_dir, is_file
 from sloth.kube.audit import files
 from sloth.kube.audit.chain import Finding, Mark, Verifier, mark_of
 from sloth.kube.connection import Connection
+
+_BLOCK_BYTES = 1 << 16
+# Calls that wait for the beginning of a longer call. A result whose beginning was never written must not cause a full read.
+_MOST_WAITING = 2000
+_PLAN_ORIGINS = ("assistant", "analytics", "page", "reconcile", "ui")
+
+
+class Call(NamedTuple):
+    """An entry, whose `result` is None if no result was written.
+
+    `line` is the number of its last line, or of its first line if more than `_MOST_WAITING` calls lie between the two.
+    """
+
+    line: int
+    entry: dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +55,9 @@ def verify(folder: Path, anchor: str = "") -> Verdict:
     verifier = Verifier(head.before, head.last)
     anchored = not anchor or anchor == head.before.hash
     for path in paths:
-        lines = list(_lines(path, size if path.name == files.CURRENT else None))
-        anchored = anchored or any(mark and mark.hash == anchor for mark in map(mark_of, lines))
-        verifier.take(path.name, lines)
+        end = size if path.name == files.CURRENT else None
+        anchored = anchored or any(mark and mark.hash == anchor for mark in map(mark_of, _lines(path, end)))
+        verifier.take(path.name, _lines(path, end))
     finding = verifier.end(paths[-1].name if paths else files.CURRENT)
     if finding is None and not anchored:
         finding = Finding(files.CURRENT, 1, "no line has the recorded hash: the log was replaced")
@@ -49,27 +65,65 @@ def verify(folder: Path, anchor: str = "") -> Verdict:
 
 
 def entries(folder: Path, *, last_bytes: int = 0) -> Iterator[dict[str, Any]]:
-    """Calls, oldest first, what came of each in `result`: None where that was not written. Damaged lines are passed over.
+    """Yield the calls of `read_newest`, oldest first. Raises StateError."""
+    yield from reversed([call.entry for call in read_newest(folder, last_bytes=last_bytes)])
 
-    `last_bytes`: read only so much, from the end of the newest file. Raises StateError.
+
+def read_newest(folder: Path, *, last_bytes: int = 0) -> Iterator[Call]:
+    """Yield the calls in descending order of their lines. A request that was part of an approved plan gets the plan's title.
+
+    The log is read only as far as the caller iterates, and at most `last_bytes` from its end. Nothing is verified, and lines
+    that cannot be decoded are skipped. Raises StateError.
     """
+    titles: dict[str, str] = {}
+    for call in _join_results(_decode_newest(folder, last_bytes)):
+        if plan := str(call.entry.get("plan") or ""):
+            if call.entry.get("title"):
+                titles[plan] = call.entry["title"]  # an approval ends after its requests, so it is read first
+            elif plan in titles:
+                call.entry["title"] = titles[plan]
+        yield call
+
+
+def _join_results(lines: Iterable[dict[str, Any]]) -> Iterator[Call]:
+    """Join the `end` and the `begin` of each call. The lines come newest first."""
+    queue: OrderedDict[int, Call | None] = OrderedDict()  # None keeps the place of a call whose beginning is still unread
+    ends: dict[str, tuple[int, dict[str, Any]]] = {}
+    begun: set[str] = set()
+    for place, line in enumerate(lines):
+        event, name = line.get("event"), str(line.get("id"))
+        if event == "call":
+            queue[place] = Call(_get_number(line), line)
+        elif event == "end":
+            queue[place], ends[name] = None, (place, line)
+        elif event == "begin" and name in ends:
+            kept, end = ends.pop(name)
+            entry = {**line, "result": end.get("result"), "ms": end.get("ms"), "attempts": end.get("attempts")}
+            at, last = (kept, end) if kept in queue else (place, line)
+            queue[at] = Call(_get_number(last), entry)
+        elif event == "begin" and name not in begun:  # a command begins a second time when it learns its cluster
+            queue[place] = Call(_get_number(line), {**line, "result": None})
+        if event == "begin":
+            begun.add(name)
+        while queue and (next(iter(queue.values())) or len(queue) > _MOST_WAITING):
+            if call := queue.popitem(last=False)[1]:
+                yield call
+    yield from filter(None, queue.values())
+
+
+def _get_number(line: dict[str, Any]) -> int:
+    number = line.get("seq")
+    return number if isinstance(number, int) else 0
+
+
+def _decode_newest(folder: Path, last_bytes: int) -> Iterator[dict[str, Any]]:
     paths, size = _snapshot(folder)
-    begun: dict[str, dict[str, Any]] = {}
-    for path in paths[-1:] if last_bytes else paths:
-        for line in _lines(path, size if path.name == files.CURRENT else None, last_bytes):
+    for path in paths[-1:] if last_bytes else reversed(paths):
+        for line in _read_backwards(path, size if path.name == files.CURRENT else None, last_bytes):
             try:
-                entry = msgspec.json.decode(line, type=dict[str, Any])
+                yield msgspec.json.decode(line, type=dict[str, Any])
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
                 continue
-            event, call = entry.get("event"), entry.get("id", "")
-            if event == "call":
-                yield entry
-            elif event == "begin":
-                begun[call] = entry
-            elif event == "end" and call in begun:
-                yield {**begun.pop(call), "result": entry.get("result"), "ms": entry.get("ms"), "attempts": entry.get("attempts")}
-    for entry in begun.values():
-        yield {**entry, "result": None}
 
 
 def is_about(entry: dict[str, Any], name: str, connection: Connection) -> bool:
@@ -79,7 +133,12 @@ def is_about(entry: dict[str, Any], name: str, connection: Connection) -> bool:
 
 def is_by(entry: dict[str, Any], user: str) -> bool:
     """Also of what they have approved."""
-    return entry.get("by") in (user, f"{user} via assistant")
+    return entry.get("by") in (user, *(f"{user} via {origin}" for origin in _PLAN_ORIGINS))
+
+
+def name_action(entry: dict[str, Any]) -> str:
+    """Return the verb that people see. sloth's own checks connect to pods too, but must not look like somebody's shell."""
+    return "check by sloth" if entry.get("probe") else str(entry.get("verb", ""))
 
 
 def _snapshot(folder: Path) -> tuple[list[Path], int]:
@@ -101,13 +160,22 @@ def _snapshot(folder: Path) -> tuple[list[Path], int]:
         ) from error
 
 
-def _lines(path: Path, size: int | None, last_bytes: int = 0) -> Iterator[bytes]:
+def _lines(path: Path, size: int | None) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        left = os.fstat(file.fileno()).st_size if size is None else size
+        while line := file.readline(left):
+            left -= len(line)
+            yield line[:-1] if line.endswith(b"\n") else line + b"\n(cut short)"  # never whole, whatever stands in it
+
+
+def _read_backwards(path: Path, size: int | None, last_bytes: int) -> Iterator[bytes]:
+    """Yield the lines of a file, last first. The text after the last newline is spoiled, because it is no complete line."""
     with path.open("rb") as file:
         end = os.fstat(file.fileno()).st_size if size is None else size
-        data = file.read(end - file.seek(max(0, end - last_bytes) if last_bytes else 0))
-    lines = data.split(b"\n")
-    if lines and not lines[-1]:
-        lines.pop()
-    elif data:
-        lines[-1] += b"\n(cut short)"  # never whole, whatever stands in it
-    return iter(lines)
+        first, rest = max(0, end - last_bytes) if last_bytes else 0, b"(cut short)"
+        while end > first:
+            start = file.seek(max(first, end - max(_BLOCK_BYTES, len(rest))))
+            rest, *lines = (file.read(end - start) + rest).split(b"\n")
+            yield from reversed(lines)
+            end = start
+        yield rest

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
 
 from sloth.applications.application import Application, list_applications
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
-from sloth.model.images import is_image_reference
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_loaded
+from sloth.operations.addons.deploy_words import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.operations.addons.image_deploy import deploy_only_image
 from sloth.operations.addons.target import cluster_of, load_with_addons, with_entry
 from sloth.runtime.artifacts import with_addons
@@ -45,16 +44,6 @@ def choose_application(entries: Sequence[Application], name: str, verb: str) -> 
     )
 
 
-def split_name_and_image(name: str, image: str) -> tuple[str, str]:
-    """Interpret the arguments of `deploy`, of which both are optional. Raises UsageError."""
-    if not image and set(name) & set(":/@"):
-        name, image = "", name
-    if image and not is_image_reference(image):
-        summary = f"`{image[:200]}` is not the name of an image, such as registry.example.com/shop:3"
-        raise UsageError("usage/command-line", summary, hint="sloth app deploy --help")
-    return name, image
-
-
 @sharing_logins()
 def deploy_app(options: Options, name: str, image: str, *, yes: bool, lose_volumes: bool) -> Outcome:
     """Deploy an entry with this image, or with the newest build of its present one. Raises SlothError."""
@@ -71,22 +60,8 @@ def deploy_app(options: Options, name: str, image: str, *, yes: bool, lose_volum
     return report_deploy(name, image, data, changed=any(each["name"] == name and each["objects"] for each in data["changes"]))
 
 
-def report_deploy(name: str, image: str, data: Mapping[str, Any], *, changed: bool) -> Outcome:
-    """Return the result of `sloth app deploy`."""
-    text = f"{name} runs {image}" + ("" if changed else ", as before")
-    return Outcome("AppDeployed", data={**data, "app": name, "image": image, "changed": changed}, text=text)
-
-
 def _find_entry(loaded: Loaded, name: str) -> AddonSpec:
     return next(entry for entry in loaded.spec.addons if entry.name == name)
-
-
-def refuse_bare_tag(image: str, app: Application) -> None:
-    """Raise UsageError for `deploy shop v2`, which would ask Docker Hub for the image `v2`."""
-    if image and not set(image) & set(":/@") and image != app.image:
-        folder, slash, last = app.image.partition("@")[0].rpartition("/")
-        hint = f"sloth app deploy {app.name} {folder}{slash}{last.partition(':')[0]}:{image} --dry-run"
-        raise UsageError("usage/command-line", f"`{image}` is only a name or a tag: write the whole image", hint=hint)
 
 
 @sharing_logins()

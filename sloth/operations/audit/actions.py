@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
 from sloth.files.paths import data_dir
-from sloth.kube.audit.reading import entries, verify
+from sloth.kube.audit.reading import name_action, read_newest, verify
 from sloth.kube.plain_table import aligned
 from sloth.model.options import Options, Outcome
 from sloth.operations.audit.filters import Wanted
@@ -19,12 +20,12 @@ def log_folder(options: Options) -> Path:
 
 
 def show_entries(options: Options, wanted: Wanted) -> Outcome:
-    """List the entries that pass the filters. Raises SlothError."""
+    """List the newest entries that pass the filters, and read no further than that. Raises SlothError."""
     folder = log_folder(options)
-    found = [entry for entry in entries(folder) if wanted.takes(entry)]
-    found = found[-wanted.last :] if wanted.last else found
+    passing = filter(wanted.takes, (call.entry for call in read_newest(folder)))
+    found = list(islice(passing, wanted.last or None))[::-1]
     rows = [["TIME", "BY", "WHO", "CLUSTER", "VERB", "OBJECT", "RESULT", "MS", "PLAN"], *map(_row, found)]
-    text = aligned(rows) if found else "no entry passes the filters" if any(entries(folder)) else "the audit log is empty"
+    text = aligned(rows) if found else "no entry passes the filters" if any(read_newest(folder)) else "the audit log is empty"
     if not found and verify(folder).finding:
         text += ", but it was tampered with\nnext: sloth audit verify"
     return Outcome("Audit", data={"calls": found}, text=text)
@@ -60,10 +61,10 @@ def _row(entry: dict[str, Any]) -> list[str]:
         str(entry.get("by", "")),
         f"{entry.get('who', '')}{' as ' + str(acting['user']) if acting else ''}",
         str(entry.get("cluster") or entry.get("server") or ""),
-        f"{entry.get('verb', '')}{' (dry run)' if entry.get('dry_run') else ''}",
+        f"{name_action(entry)}{' (dry run)' if entry.get('dry_run') else ''}",
         thing,
         str(result["word"]) if result else "not known",
         f"{entry['ms']:.0f}" if isinstance(entry.get("ms"), (int, float)) else "-",
-        str(entry.get("plan") or "")[:12] or "-",
+        f"{str(entry.get('plan') or '')[:12]} {entry.get('title') or ''}".strip() or "-",
     ]
     return ["".join(each if each.isprintable() else "?" for each in cell) for cell in cells]  # no escapes of the terminal

@@ -33,7 +33,7 @@ class Wanted:
         return (
             self.cluster in ("", entry.get("cluster"), entry.get("server"))
             and self.kind in ("", entry.get("kind"), str(entry.get("kind")).partition(".")[0])
-            and self.name in ("", entry.get("name"))
+            and self.name in ("", entry.get("name"), f"{entry.get('namespace')}/{entry.get('name')}")
             and self.namespace in ("", entry.get("namespace"))
             and self.user in ("", *_list_users(entry))
             and self._is_in_time(str(entry.get("at", "")))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from sloth.applications.application import get_database_values, has_own_database, name_database
 from sloth.applications.postgres import CONTAINER, DEBIAN, OFFICIAL_IMAGE, choose_image
 from sloth.errors import SlothError
+from sloth.model.bookkeeping import marking_probes
 from sloth.model.limits import stretched
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -59,4 +60,6 @@ def _list_images(spec: ClusterSpec) -> Iterator[tuple[AddonSpec, str]]:
 
 def _query_version(entry: AddonSpec, client: Client) -> str:
     server = f"statefulset/{name_database(entry)}"
-    return client.exec(server, ["postgres", "--version"], entry.namespace, container=CONTAINER).stdout.decode(errors="replace")
+    with marking_probes():
+        done = client.exec(server, ["postgres", "--version"], entry.namespace, container=CONTAINER)
+    return done.stdout.decode(errors="replace")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from sloth.cluster.summary import code
+from sloth.model.markdown import code
 from sloth.model.words import pluralize, printable
 from sloth.security.controls import BENCHMARK
 from sloth.security.finding import SEVERITIES, ScanFinding, ScanReport, list_some

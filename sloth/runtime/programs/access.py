@@ -15,7 +15,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.certificates.self_signed import create_self_signed
 from sloth.kube.client import Client
 from sloth.kube.streams.relay import HOST, serve_relay
 from sloth.kube.streams.relay_upstream import SendWrite
@@ -41,6 +40,8 @@ def grant_access(client: Client, send_write: SendWrite | None = None) -> Iterato
 
 
 def _create_tls(folder: Path) -> tuple[bytes, ssl.SSLContext]:
+    from sloth.certificates.self_signed import create_self_signed  # slow to import
+
     certificate, key = create_self_signed("sloth kube with", [HOST])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     with tempfile.NamedTemporaryFile(dir=folder, buffering=0) as pair:

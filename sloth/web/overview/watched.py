@@ -24,7 +24,7 @@ RETRY = 60.0  # seconds until a list that cannot be followed is tried again
 GRACE = 3.0  # seconds for which a list counts as current while its next watch opens
 MOST_WATCHES = 60  # of one user in one cluster; a client has 64 connections
 MOST_OBJECTS = 50_000  # of one list
-_BATCH = 100  # objects that are decoded before other requests get their turn
+_BATCH = 100  # objects that are decoded at once: more would raise the peak of memory, and keep other requests waiting
 # Each watch holds a connection, so only kinds that grow with the cluster or are read every few seconds have one.
 _KINDS = (
     "pods", "nodes", "services", "persistentvolumeclaims", "persistentvolumes", "resourcequotas", "deployments.apps",
@@ -74,7 +74,7 @@ class _WatchedList:
         source, version = self._source, ""
         async with self._clusters.open(source.cluster, source.actor) as client:
             timed = client.with_timeout(watching.LIST_PATIENCE)
-            async for page in timed.pages(source.resource, source.namespace, fields=source.select.fields):
+            async for page in timed.pages(source.resource, source.namespace, fields=source.select.fields, limit=_BATCH):
                 self._objects.update((key_of(item), _compress(item)) for item in page.items)
                 if len(self._objects) + page.left > MOST_OBJECTS:
                     return ""
@@ -164,6 +164,7 @@ class _WatchingClient(AsyncClient):
         resource, kept = await self.resource(kind), None
         if accept == JSON and not labels and isinstance(fields, str) and _is_watched(resource, fields):
             kept = await self._read_watched(resource, self.place(resource, namespace), fields)
+            limit = min(limit or _BATCH, _BATCH)
         if kept is None:
             async for page in super().pages(resource, namespace, labels=labels, fields=fields, limit=limit, accept=accept):
                 yield page

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import heapq
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import lru_cache
+from itertools import islice
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -17,14 +17,14 @@ from pydantic import BaseModel, Field, ValidationError
 
 from sloth.files.durable import explain_read_errors
 from sloth.files.paths import data_dir
-from sloth.kube.audit.reading import entries, is_about, is_by, verify
+from sloth.kube.audit.reading import is_about, is_by, name_action, read_newest, verify
 from sloth.web import rights
 from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
 
 
 @asynccontextmanager
 async def _keep_lock(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Lock]]:
-    # A reader holds 64 MiB of the log several times over, and one of the threads that every new client needs.
+    # Verifying a long log holds one of the threads that every new client needs.
     yield {"audit_reading": asyncio.Lock()}
 
 
@@ -53,7 +53,12 @@ class AuditEntry(BaseModel):
     path: str = ""
     dry_run: bool = False
     plan: str = Field(default="", description="The digest of the plan to which the request belongs.")
+    title: str = Field(default="", description="The title of the approved plan, or of the run.")
+    probe: bool = Field(default=False, description="True if sloth itself connected to a pod, only to read something.")
     result: AuditResult | None = None
+    action: str = Field(description="The verb and the subresource, as the page shows them.")
+    place: str = Field(description="The namespace and the name, as the page shows them: `shop/catalog`.")
+    outcome: str = Field(description="The result, as the page shows it: `Failed (409)`.")
 
 
 class AuditPage(Page[AuditEntry]):
@@ -66,7 +71,7 @@ class AuditPage(Page[AuditEntry]):
 
 @dataclass(frozen=True)
 class AuditFilter:
-    """`search` looks for a part of user, verb, kind, namespace, name or plan; the others must be equal."""
+    """`search` looks for words in every column of the page except the time; the other texts must be equal."""
 
     search: _Text = ""
     by: _Text = ""
@@ -77,10 +82,12 @@ class AuditFilter:
     since: Annotated[datetime | None, Query(description="An RFC 3339 time. A time without a zone is in UTC.")] = None
     failed: Annotated[bool, Query(description="Return only failed requests.")] = False
     dry_runs: Annotated[bool, Query(description="Include dry runs.")] = False
+    probes: Annotated[bool, Query(description="Include sloth's own checks.")] = False
 
     def matches(self, entry: AuditEntry) -> bool:
         fields = ("by", "verb", "kind", "namespace", "name")
-        words = " ".join(getattr(entry, field) for field in (*fields, "subresource", "plan")).casefold()
+        shown = (entry.by, entry.action, entry.kind, entry.path, entry.place, entry.outcome, entry.plan, entry.title)
+        words = " ".join(shown).casefold()
         since = self.since and self.since.replace(tzinfo=self.since.tzinfo or UTC)
         return (
             all(getattr(self, field) in ("", getattr(entry, field)) for field in fields)
@@ -88,6 +95,7 @@ class AuditFilter:
             and (since is None or entry.at.timestamp() >= since.timestamp())
             and (not self.failed or bool(entry.result and not entry.result.ok))
             and (self.dry_runs or not entry.dry_run)
+            and (self.probes or not entry.probe)
         )
 
 
@@ -110,21 +118,36 @@ async def list_audit_entries(
     def is_visible(entry: dict[str, Any]) -> bool:
         return is_about(entry, cluster.name, connection) and not (own_only and not is_by(entry, caller.name))
 
-    def find_newest() -> list[AuditEntry]:
-        found = (each for each in _read(folder, is_visible) if not paging.token or each.seq < int(paging.token))
-        return heapq.nlargest(paging.limit + 1, filter(wanted.matches, found), key=lambda each: each.seq)
+    def find_newest() -> list[tuple[int, AuditEntry]]:
+        older = (call for call in read_newest(folder) if not paging.token or call.line < int(paging.token))
+        parsed = ((call.line, _parse(call.entry)) for call in older if is_visible(call.entry))
+        return list(islice(((line, entry) for line, entry in parsed if entry and wanted.matches(entry)), paging.limit + 1))
 
     async with request.state.audit_reading:
         newest, finding = await asyncio.to_thread(find_newest), await asyncio.to_thread(_find_damage, folder)
-    items = newest[: paging.limit]
-    token = str(items[-1].seq) if len(newest) > len(items) else ""
+    items = [entry for _, entry in newest[: paging.limit]]
+    token = str(newest[len(items) - 1][0]) if len(newest) > len(items) else ""
     return AuditPage(items=items, token=token, own_only=own_only, intact=not finding, finding=finding)
 
 
-def _read(folder: Path, is_visible: Callable[[dict[str, Any]], bool]) -> Iterator[AuditEntry]:
-    for entry in filter(is_visible, entries(folder)):
-        with suppress(ValidationError):  # somebody has edited the line, which `finding` tells
-            yield AuditEntry.model_validate(entry)
+def _parse(entry: dict[str, Any]) -> AuditEntry | None:
+    """Return None for a line that somebody has edited, which `finding` reports."""
+    action = f"{name_action(entry)} {entry.get('subresource') or ''}".strip()
+    place = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
+    try:
+        parsed = AuditEntry.model_validate({**entry, "action": action, "place": place, "outcome": ""})
+    except ValidationError:
+        return None
+    parsed.outcome = _name_outcome(parsed)
+    return parsed
+
+
+def _name_outcome(entry: AuditEntry) -> str:
+    if not entry.result:
+        return "No result"
+    if entry.result.ok:
+        return "Dry run" if entry.dry_run else "Done"
+    return f"{'Dry run failed' if entry.dry_run else 'Failed'} ({entry.result.word})"
 
 
 def _find_damage(folder: Path) -> str:

@@ -30,5 +30,5 @@ def log_end(log: Path, folder: RunFolder, code: int) -> None:
 
 
 def _describe(run: str, start: Start, verb: str, by: str) -> dict[str, Any]:
-    command = ["sloth", *start.words]
-    return describe_change(verb, "runs", run, by, who="sloth ui", cluster=start.cluster, dry_run=start.preview, command=command)
+    about = {"cluster": start.cluster, "dry_run": start.preview, "command": ["sloth", *start.words], "title": start.title}
+    return describe_change(verb, "runs", run, by, who="sloth ui", **about)

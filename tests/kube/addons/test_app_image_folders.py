@@ -9,10 +9,10 @@ from functools import partial
 
 import pytest
 
-from sloth.applications.build import _render_pull
 from sloth.applications.folders import FILL_SCRIPT, extend_layout
 from sloth.applications.image_folders import is_temporary, parse_folders
 from sloth.applications.pods import get_container
+from sloth.applications.pull import _render_pull
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube import ApiError

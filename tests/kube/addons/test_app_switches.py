@@ -14,7 +14,8 @@ import pytest
 
 from sloth.applications import journal, migration, rollout, stopping
 from sloth.applications.application import Application
-from sloth.applications.images import change_image, find_applications
+from sloth.applications.images import change_image
+from sloth.applications.marker import find_applications
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.rule import check_last_deploy

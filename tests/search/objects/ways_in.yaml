@@ -67,8 +67,8 @@
   modules: [applications/migration]
 - reason: They write only an application's own workloads, journal and credentials. See tests/kube/addons/test_app_access.py.
   commands: [app deploy, app rollback, app restart, app grant, app revoke, app list, app logs, app run, app exec, app psql]
-  modules: [applications/build, applications/credentials, applications/images, applications/journal, applications/stopping,
-    applications/switch, cli/app/one_off, cli/app/pods, fleet/plans/applications]
+  modules: [applications/pull, applications/credentials, applications/images, applications/journal, applications/stopping,
+    applications/switch, cli/app/namespaced, cli/app/one_off, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
 - reason: It writes only an annotation of an application's marker. See tests/kube/addons/test_app_image_folders.py.

@@ -9,9 +9,9 @@ import pytest
 from sloth.fleet.timeline import _describe_calls
 from sloth.health.probe import summarize
 from sloth.kube import Client
-from sloth.kube.audit.auditor import marking_probes
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.audit.reading import entries
+from sloth.model.bookkeeping import marking_probes
 from sloth.web.overview import sources
 from sloth.web.overview.summary import _describe_probe
 from tests.unit.health.views import healthy_view

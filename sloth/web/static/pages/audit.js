@@ -9,31 +9,30 @@ import { html, useState } from "../vendor/ui.js"
 await loadStyle("styles/changes.css")
 
 const PAGE = 100
-const FLAGS = { failed: "Failed only", dry_runs: "With dry runs" }
+const FLAGS = { failed: "Failed only", dry_runs: "With dry runs", probes: "With sloth's checks" }
 
-/** @param {{result: {ok: boolean, word: string} | null, dry_run: boolean}} entry */
-function Result({ result, dry_run }) {
-  if (!result) return html`<${Status} tone="warning">No result<//>`
-  if (!result.ok) return html`<${Status} tone="bad">${dry_run ? "Dry run failed" : "Failed"} (${result.word})<//>`
-  return html`<${Status} tone=${dry_run ? "neutral" : "good"}>${dry_run ? "Dry run" : "Done"}<//>`
+/** @param {{result: {ok: boolean} | null, dry_run: boolean}} entry */
+function chooseTone({ result, dry_run }) {
+  if (!result) return "warning"
+  if (!result.ok) return "bad"
+  return dry_run ? "neutral" : "good"
 }
 
 /** @param {{cluster: string, entry: any}} props */
 function Row({ cluster, entry }) {
-  const { at, by, verb, kind, namespace, name, subresource, plan } = entry
-  const place = [namespace, name].filter(Boolean).join("/")
+  const { at, by, verb, kind, namespace, name, action, place, outcome, plan, title } = entry
   const exists = kind && name && !name.endsWith("*") && !kind.endsWith("sloth.dev") && verb !== "delete"
   const link = kind === "runs.sloth.dev" ? path`/runs/${name}` : exists && objectLink(cluster, kind, name, namespace)
   return html`<tr>
     <td><time datetime=${at}>${formatTime(at)}</time></td>
     <td>${by}</td>
-    <td>${verb} ${subresource}</td>
+    <td>${action}</td>
     <td class="subject">
       <span class="soft">${kind || entry.path}</span>${" "}
       ${link ? html`<a href=${link}>${place}</a>` : place}
     </td>
-    <td><${Result} ...${entry} /></td>
-    <td><code class="soft" title=${plan}>${plan.slice(0, 8)}</code></td>
+    <td><${Status} tone=${chooseTone(entry)}>${outcome}<//></td>
+    <td>${title && `${title} `}<code class="soft" title=${plan}>${plan.slice(0, 8)}</code></td>
   </tr>`
 }
 
@@ -56,7 +55,7 @@ function Entries({ cluster, filter }) {
   /** @param {any} page */
   const table = (page) => html`<div class="scroll" tabindex="0" role="region" aria-label="Entries">
       <table class="audit">
-        <thead><tr>${["Time", "User", "Action", "Object", "Result", "Plan"].map((name) => html`<th scope="col">${name}</th>`)}</tr></thead>
+        <thead><tr>${["Time", "User", "Action", "Object", "Result", "Plan or run"].map((name) => html`<th scope="col">${name}</th>`)}</tr></thead>
         <tbody>${page.items.map((/** @type {any} */ entry) => html`<${Row} key=${entry.seq} cluster=${cluster} entry=${entry} />`)}</tbody>
       </table>
     </div>
@@ -74,7 +73,7 @@ function Entries({ cluster, filter }) {
 
 /** @param {import("../pages.js").PageProps} props */
 export default function Audit({ cluster, query }) {
-  const filter = { search: useSettled(query.search ?? ""), failed: query.failed, dry_runs: query.dry_runs }
+  const filter = { search: useSettled(query.search ?? ""), failed: query.failed, dry_runs: query.dry_runs, probes: query.probes }
   return html`<${Header} title="Audit log" about="Who changed what in this cluster through sloth.">
       ${Object.entries(FLAGS).map(
         ([flag, label]) => html`<label class="check">
