@@ -185,6 +185,7 @@ KUBE_GUARDS = (
 )
 WEB_GUARDS = modules("web/real", "changes continue losses oidc rights")
 WEB_JUDGED = modules("web/real", "description helm")  # Chromium against kubectl and Helm
+ONE_VERDICT = modules("scale", "one_verdict")
 WEB_PAGE = modules("web/browser", "login")
 MICRO_GATEWAY = modules("micro/real", "gateway gateway_login gateway_owners gateway_sites gateway_tls service_accounts")
 ASSISTANT_GUARDS = (
@@ -239,6 +240,9 @@ SUITES = (
     on_api("scan/rules", "gate", 1, ("tests/security",), without=(*SCAN_ON_NODES, *SCAN_UNITS), measured=True,
            covers="sloth/security sloth/operations/scan sloth/cli/scan.py sloth/cli/scan_output.py"),
     toy("volume-guards", "gate", 2, VOLUME_GUARDS, options=BY_TEST, workers=2, measured=True),
+    on_api("one-verdict", "gate", 1, ONE_VERDICT,
+           covers="sloth/health/applications sloth/health/addons.py sloth/web/overview sloth/web/routes/applications.py "
+                  "sloth/assistant/diagnosis/applications.py"),
     Suite("sites", "gate", 1, ("tests/sites",), measured=True, builds=1,
           covers="sloth/health/applications sloth/health/tally.py sloth/cluster/change/public_route.py "
                  "sloth/node_setup/files/history.sh"),
@@ -282,7 +286,7 @@ SUITES = (
     on_nodes("cluster", "long", 7, ("tests/e2e/two_nodes",),
              covers="sloth providers distributions addons/local-path addons/metrics-server addons/source templates"),
     Suite("names", "long", 1, ("tests/names",), builds=1, covers="sloth/names"),
-    on_api("scale", "long", 1, ("tests/scale",), covers="sloth/web/feeds sloth/web/overview"),
+    on_api("scale", "long", 1, ("tests/scale",), without=ONE_VERDICT, covers="sloth/web/feeds sloth/web/overview"),
     Suite("standin-flags", "long", 1, modules("standins", "agree refusals"), workers=2, builds=1,
           covers="sloth/k3s_family/config.py"),
     on_api("kube/real", "long", 6, ("tests/kube",), without=(*OTHER_CLIENTS, *KUBE_GUARDS),

@@ -12,12 +12,11 @@ from functools import lru_cache
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.fleet.allowed import METADATA
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, Resource
 from sloth.kube.resource import match
 from sloth.kube.shape import served
-from sloth.kube.wire import Object
+from sloth.kube.wire import METADATA, Object
 
 # Where objects of several kinds share a name, the first is meant.
 USUAL = (

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
 
-METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 PATIENCE = 5.0  # seconds after which an API server counts as down
 
 

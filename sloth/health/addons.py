@@ -9,15 +9,24 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from sloth.applications.application import Application
+from sloth.applications.application import Application, name_database
 from sloth.catalogue.apply_set import SPACE, set_name
-from sloth.catalogue.folder import APP, UNVERSIONED
+from sloth.catalogue.folder import APP, POSTGRES, UNVERSIONED
 from sloth.catalogue.render import LABEL
 from sloth.health.applications.effects import mark_effects
-from sloth.health.applications.rule import check_last_deploy, check_parts, check_site, describe_health, describe_site, report_part
+from sloth.health.applications.rule import (
+    check_last_deploy,
+    check_parts,
+    check_site,
+    describe_health,
+    describe_site,
+    report_missing,
+    report_part,
+)
 from sloth.health.applications.verdict import Verdict, build_verdict
 from sloth.health.backups import find_copy_times
-from sloth.health.finding import critical, healthy, unknown
+from sloth.health.finding import healthy, unknown
+from sloth.health.observation import PART_KINDS
 from sloth.health.pods import NAMESPACE, locate_unready
 from sloth.health.view import ADDONS, View
 from sloth.kube.applying.inventory import members
@@ -39,8 +48,8 @@ __all__ = [
     "ask_for_addons",
     "judge_applications",
     "list_applications",
+    "list_observed",
     "list_unready_namespaces",
-    "name_application",
     "name_owning_entry",
 ]
 
@@ -110,15 +119,11 @@ def _judge(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:
         elif not mine and not missing and name in view.without_pods and name not in list_applications(view.spec, view.record):
             yield healthy("addons", name, f"{subject} is installed")
         elif not mine:
-            yield _report_missing(name, "its workloads do not exist")
+            yield report_missing(name, "its workloads do not exist")
         else:
-            bad = [_report_missing(name, f"{each} does not exist") for each in missing]
+            bad = [report_missing(name, f"{each} does not exist") for each in missing]
             yield from _check_addon(view, mine, bad, f"{subject} is ready")
         yield from check_last_deploy(name, view.record, view.now, view.applications.get(name))
-
-
-def _report_missing(name: str, summary: str) -> Finding:
-    return replace(critical("addons", name, summary, _APPLY, code="addon-missing"), brief="A part is missing")
 
 
 def _check_addon(view: View, workloads: Sequence[Workload], missing: Sequence[Finding], summary: str) -> list[Finding]:
@@ -146,11 +151,15 @@ def list_applications(spec: ClusterSpec, record: Record) -> list[str]:
     return [entry.name for entry in spec.addons if entry.use == APP and entry.name in record.addons]
 
 
-def name_application(item: Map) -> str:
-    """Return the application whose main Deployment, Service or Ingress this is, or ""."""
-    name, labels = text(item["metadata"], "name"), part(item["metadata"], "labels")
-    is_main = item.get("kind") in ("Deployment", "Service", "Ingress") and labels.get(LABEL) == labels.get(_PART_OF) == name
-    return name if is_main else ""
+def list_observed(spec: ClusterSpec, record: Record) -> dict[str, str]:
+    """Map the installed applications, their databases, and all databases with replicas to their namespaces."""
+    entries = [entry for entry in spec.addons if entry.name in record.addons]
+    used = {name_database(entry) for entry in entries if entry.use == APP}
+    return {
+        entry.name: entry.namespace
+        for entry in entries
+        if entry.use == APP or (entry.use == POSTGRES and (entry.name in used or entry.values.get("replicas", 1) > 1))
+    }
 
 
 def name_owning_entry(item: Map) -> str:
@@ -160,13 +169,12 @@ def name_owning_entry(item: Map) -> str:
 
 
 def _list_missing_parts(view: View, name: str, listed: str) -> list[str]:
-    """Name an application's Ingress, Services and CronJobs if they are gone."""
+    """Name the objects of an application that are gone, beside its Deployments and StatefulSets."""
     seen = view.applications.get(name)
     if not seen or seen.error:
         return []
-    present = {"Ingress": [name] if seen.site else [], "Service": list(seen.services), "CronJob": list(seen.jobs)}
-    applied = [entry for entry in members({"data": {"members": listed}}) if entry.kind in present]
-    return [f"{entry.kind} {entry.name}" for entry in applied if entry.name not in present[entry.kind]]
+    applied = [Part(entry.kind, entry.namespace, entry.name) for entry in members({"data": {"members": listed}})]
+    return [f"{each.kind} {each.name}" for each in applied if each.kind in PART_KINDS and each not in seen.objects]
 
 
 def _list_missing(listed: str, workloads: Sequence[Workload]) -> list[str]:
@@ -216,7 +224,11 @@ def _may_have_no_pods(view: View, workload: Workload) -> bool:
         rule.covers(workload.kind, workload.namespace, workload.name) and {"spec", "spec.replicas"} & set(rule.fields)
         for rule in rules
     )
-    sites = [entry for entry in view.spec.addons if entry.use == APP and entry.name == workload.addon == workload.name]
-    # A deploy that was killed has set that count too.
-    is_applied = bool(workload.applied_count) and all(Application.from_entry(entry).replicas == 0 for entry in sites)
+    entries = [entry for entry in view.spec.addons if entry.use and entry.name == workload.addon]
+    sites = [entry for entry in entries if entry.name == workload.name]
+    is_database = bool(entries) and workload.kind == "StatefulSet"  # no entry can ask for a stopped database
+    # A deploy that was killed has set that count too, and so has a plan.
+    is_applied = (
+        bool(workload.applied_count) and not is_database and all(Application.from_entry(entry).replicas == 0 for entry in sites)
+    )
     return workload.kind == "DaemonSet" or is_applied or bool(workload.hold) or is_ignored

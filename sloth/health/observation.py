@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -12,6 +12,9 @@ from sloth.model.record import Deploy, FailedDeploy
 
 if TYPE_CHECKING:
     from sloth.applications.issuance import Issuance
+
+# Beside its Deployments and StatefulSets, an application must have each object of these kinds that was applied.
+PART_KINDS = ("CronJob", "Service", "Ingress", "PersistentVolumeClaim", "Secret", "ConfigMap")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,7 +81,7 @@ class Process:
 
 @dataclass(frozen=True, kw_only=True)
 class Observation:
-    """One application beyond its workloads, which are listed with those of all addons."""
+    """One application or standalone database, beyond the counts of pods, which are listed with those of all addons."""
 
     namespace: str = ""
     image: str = ""  # that the site serves
@@ -88,7 +91,7 @@ class Observation:
     deployed_at: int = 0  # of the last complete deploy, by the same clock
     failure: FailedDeploy | None = None  # of a deploy that did not write the state
     site: Site | None = None
-    services: Sequence[str] = ()
+    objects: Collection[Part] = ()  # all that exist
     jobs: Mapping[str, str] = field(default_factory=dict)  # CronJob -> its last Job if that has failed, else ""
     parts: Sequence[Part] = ()  # its workloads, and a database that it shares with other applications
     processes: Sequence[Process] = ()  # the states of those parts

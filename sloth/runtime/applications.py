@@ -15,7 +15,7 @@ from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
 from sloth.files.prepared_types import prepare
-from sloth.health.addons import list_applications
+from sloth.health.addons import list_observed
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.visit import SECONDS
 from sloth.health.observation import Observation, collect_tallies
@@ -66,8 +66,8 @@ def query_api(context: RunContext, cluster: Cluster, title: str, read: Callable[
 
 
 def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[str, object]) -> dict[str, Observation]:
-    """Observe each installed application. `shared` has the tallies of the last maintenance run. Raises Interrupted."""
-    names = list_applications(cluster.spec, cluster.record)
+    """Observe the entries of `list_observed`. `shared` has the tallies of the last maintenance run. Raises Interrupted."""
+    entries = list_observed(cluster.spec, cluster.record)
     path = cache_dir() / "requests" / f"{cluster.spec.name}.json"
     known: list[tuple[str, Tally]] = []
     with suppress(msgspec.MsgspecError):
@@ -78,13 +78,11 @@ def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[
 
     def observe(client: Client) -> dict[str, Observation]:
         timed = client.with_timeout(stretched(SECONDS))
-        timed.version()  # the response tells the server's time
-        now = int(timed.transport.read_clock())
-        return ApplicationObserver(timed, newest, now, has_own_ingress=has_own_ingress(cluster.spec)).observe(names)
+        return ApplicationObserver(timed, newest, has_own_ingress=has_own_ingress(cluster.spec)).observe(entries)
 
     found = query_api(context, cluster, "Check applications", observe)
     if isinstance(found, SlothError):
-        return dict.fromkeys(names, Observation(error=found.summary))
+        return dict.fromkeys(entries, Observation(error=found.summary))
     if tallies := collect_tallies(found):
         with suppress(OSError):
             replace_file(private(path.parent) / path.name, msgspec.json.encode(newest | tallies))

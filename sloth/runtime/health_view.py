@@ -14,7 +14,7 @@ from sloth.catalogue.ingress import has_ingress
 from sloth.contracts.provider import Exposes
 from sloth.errors import Interrupted, SlothError
 from sloth.files.paths import cluster_dir
-from sloth.health.addons import list_applications
+from sloth.health.addons import list_observed
 from sloth.health.backups import list_claims, list_sent
 from sloth.health.rounds import read_round_state
 from sloth.health.view import ADDONS, View
@@ -57,7 +57,7 @@ def probe_view(
 
 def _with_applications(context: RunContext, cluster: Cluster, view: View) -> View:
     has_api = not view.managed.api_error if view.managed else bool(view.spoken(ADDONS))
-    if not has_api or not list_applications(view.spec, view.record):
+    if not has_api or not list_observed(view.spec, view.record):
         return view
     from sloth.runtime.applications import observe_applications  # loads the Kubernetes client
 

@@ -25,6 +25,8 @@ COMPUTED = {
     "f'{kind}-full'": ("disk-full", "inodes-full"),
     "cause.code": (),  # a verdict repeats the code of a finding
     "JOB_FAILED": ("job-failed",),
+    "ROLLOUT_FAILING": ("rollout-failing",),
+    "SERVICE_ASTRAY": ("service-without-pods",),
     "failure.code": ("log-errors", "requests-failing"),
     "code": ("not-read",),
 }

@@ -145,7 +145,7 @@ class Stage:
             return response
 
     def observe(self, name, **options):
-        observed = ApplicationObserver(self.client, self.tallies, int(time.time()), **options).observe([name])
+        observed = ApplicationObserver(self.client, self.tallies, int(time.time()), **options).observe({name: name})
         self.tallies |= msgspec.json.decode(msgspec.json.encode(collect_tallies(observed)), type=dict[str, Tally])
         return observed[name]
 

@@ -92,7 +92,7 @@ def test_only_new_websockets_excuse_a_front_page_that_never_responds(stage, app,
         for _ in range(connections):
             assert stage.request(app.name, "/mqtt", headers=UPGRADE) == 101
         eventually(lambda: check_count(counted), 60, every=0.05)
-        observed = ApplicationObserver(stage.client, tallies, int(time.time()) + seconds).observe([app.name])
+        observed = ApplicationObserver(stage.client, tallies, int(time.time()) + seconds).observe({app.name: app.name})
         tallies.update(collect_tallies(observed))
         return judge_applications(view_with(observed[app.name], name=app.name))[0].severity
 
@@ -223,7 +223,7 @@ def test_a_deploy_is_no_fault_while_it_renews_its_lock(stage, app):
     (entry,) = stage.client.get("configmaps", name_journal(app.name), app.name)["metadata"]["managedFields"]
     written = int(datetime.fromisoformat(entry["time"]).timestamp())
     for seconds, words in ((5, "Deploying version 2"), (60, "Deploy has not finished")):
-        seen = ApplicationObserver(stage.client, {}, written + seconds).observe([app.name])[app.name]
+        seen = ApplicationObserver(stage.client, {}, written + seconds).observe({app.name: app.name})[app.name]
         assert judge_applications(view_with(seen, name=app.name))[0].words == words
 
 

@@ -42,6 +42,7 @@ WITHOUT_NODES = (
     "mesh-trusted",
     "scale",
     "round-trips",
+    "reading-trips",
 )
 WITH_NODES = (
     "clusters",
@@ -63,7 +64,7 @@ WITH_NODES = (
     "rounds",
     "downloads",
 )
-WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", "round-trips", *WITH_NODES)
+WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", "round-trips", "reading-trips", *WITH_NODES)
 
 
 def _install_wheel(folder: Path) -> tuple[str, str]:
@@ -134,6 +135,7 @@ def _load_groups_without_nodes(sloth: str, python: str) -> dict[str, Callable[[]
         "mesh-trusted": mesh_trusted.run,
         "scale": scale.run,
         "round-trips": round_trips.run,
+        "reading-trips": round_trips.run_readings,
         "service": service.run,
         "gateway": gateway.run,
         "service-clients": service_clients.run,

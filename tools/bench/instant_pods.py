@@ -1,13 +1,18 @@
-"""Runs the real controllers beside an API server, and simulates a node on which every pod starts at once."""
+"""Runs the real controllers beside an API server, and simulates a node on which every pod starts at once.
+
+A container crashes if its image ends with `-crash`, and cannot be pulled if its image ends with `-missing`.
+"""
 
 from __future__ import annotations
 
 import hashlib
 import json
+import ssl
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -17,12 +22,13 @@ from tests.kube.real import binary
 
 _CONTROLLERS = "deployment,replicaset,statefulset,job,serviceaccount"
 _LONG_AGO = "2026-01-01T00:00:00Z"  # so that `minReadySeconds` has passed
+_FAILURES = {"crash": "CrashLoopBackOff", "missing": "ImagePullBackOff"}
 Object = dict[str, Any]
 
 
 @contextmanager
 def run_pods(client: Client, kubeconfig: Path, node: str) -> Iterator[None]:
-    """The node has no address, so the API server refuses `exec` and logs after one round trip."""
+    """Without `serve_logs`, the node has no address, so the API server refuses `exec` and logs after one round trip."""
     program = binary("kube-controller-manager", kubeconfig.parent)
     flags = (f"--kubeconfig={kubeconfig}", f"--controllers={_CONTROLLERS}", "--leader-elect=false", "--secure-port=0")
     ended = threading.Event()
@@ -43,6 +49,36 @@ def run_pods(client: Client, kubeconfig: Path, node: str) -> Iterator[None]:
         yield
 
 
+class _Logs(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+@contextmanager
+def serve_logs(client: Client, certificates: Path, node: str) -> Iterator[None]:
+    """Give the node a kubelet on loopback, at which each container has an empty log."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificates / "apiserver.crt", certificates / "apiserver.key")
+    with ThreadingHTTPServer(("127.0.0.1", 0), _Logs) as server:
+        server.socket.listen(256)
+        server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+        status = {
+            "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": server.server_port}},
+        }
+        client.patch("nodes", node, {"status": status}, subresource="status")
+        threading.Thread(target=server.serve_forever, name="logs").start()
+        try:
+            yield
+        finally:
+            server.shutdown()
+
+
 def _bind(client: Client, claim: Object) -> None:
     meta = claim["metadata"]
     if claim["status"]["phase"] == "Pending":
@@ -58,12 +94,29 @@ def _play_pod(client: Client, pod: Object, node: str) -> None:
         client.ask(
             Request("POST", f"/api/v1/namespaces/{namespace}/pods/{name}/binding", (), {"Content-Type": "application/json"}, body)
         )
+    elif pod["status"]["phase"] == "Pending" and (
+        failure := _FAILURES.get(pod["spec"]["containers"][0]["image"].rpartition("-")[2])
+    ):
+        client.patch("pods", name, {"status": describe_failed(pod["spec"], failure)}, namespace, subresource="status")
     elif pod["status"]["phase"] == "Pending":
         message = f'Successfully pulled image "{pod["spec"]["containers"][0]["image"]}"'
         about = {"kind": "Pod", "name": name, "namespace": namespace, "uid": pod["metadata"]["uid"]}
         event = {"apiVersion": "v1", "kind": "Event", "metadata": {"name": name}, "involvedObject": about}
         client.apply({**event, "reason": "Pulled", "message": message}, namespace)
         client.patch("pods", name, {"status": _describe_started(pod["spec"])}, namespace, subresource="status")
+
+
+def describe_failed(spec: Object, reason: str) -> Object:
+    """Return the status of a pod whose container waits for this reason. The pod of a Job ends instead."""
+    ended = {"terminated": {"exitCode": 1, "reason": "Error"}}
+    status = {"name": spec["containers"][0]["name"], "image": spec["containers"][0]["image"], "imageID": "", "ready": False}
+    if spec["restartPolicy"] == "Never":
+        return {"phase": "Failed", "containerStatuses": [{**status, "state": ended}]}
+    status["state"] = {"waiting": {"reason": reason}}
+    if reason == "CrashLoopBackOff":
+        status |= {"restartCount": 3, "lastState": ended}
+    phase = "Running" if reason == "CrashLoopBackOff" else "Pending"
+    return {"phase": phase, "conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [status]}
 
 
 def _describe_started(spec: Object) -> Object:

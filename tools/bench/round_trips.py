@@ -1,4 +1,4 @@
-"""Counts the serial round trips of a deploy, a rollback and a changed variable, for sloth and for the real Helm."""
+"""Counts the serial round trips of changing an application and of reading all applications, beside Helm and kubectl."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import base64
 import json
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import yaml
 
@@ -18,34 +18,13 @@ from sloth.applications.credentials import issue_token
 from sloth.catalogue.render import LABEL
 from sloth.kube import Client
 from tests.kube.addons.helm import helm
-from tests.scale import host
-from tests.scale.lab import SLOTH, Lab, start_lab
+from tests.mirrored import newest
+from tests.scale.applications import IMAGE, NODE, start_node, write_applications
+from tests.scale.lab import SLOTH, Lab
 from tools.bench.counting_line import CountingLine, open_line
-from tools.bench.instant_pods import run_pods
+from tools.bench.deploy_rows import READING_SIZES
+from tools.bench.instant_pods import serve_logs
 
-_IMAGE = "registry.example.com/shop"
-_SPEC = """apiVersion: sloth.dev/v1
-kind: Cluster
-metadata: {{name: far}}
-spec:
-  kubernetes: {{version: {version}}}
-  artifacts: {{source: build}}
-  backup: {{schedule: never}}
-  pools:
-    - {{name: cp, role: control-plane, provider: local, count: 1}}
-  addons:
-    - name: shop
-      use: app
-      values:
-        image: {image}:0
-        port: 8000
-        health: /healthz
-        database: postgres
-        migrate: bin/migrate
-        env: {{LEVEL: level-{level}}}
-        workers: {{mail: bin/worker}}
-        jobs: {{cleanup: {{schedule: "0 1 * * *", command: bin/cleanup}}}}
-"""
 _KINDS = ("deployments", "statefulsets", "cronjobs", "services", "secrets", "configmaps", "persistentvolumeclaims")
 
 
@@ -61,8 +40,8 @@ class _Site:
         self._env = lab.env | {f"HELM_{kind}_HOME": str(lab.folder / "helm") for kind in ("CACHE", "CONFIG", "DATA")}
         self._env["KUBECACHEDIR"] = str(lab.folder / "discovery")
 
-    def write_spec(self, level: int) -> None:
-        (self._lab.folder / "sloth.yaml").write_text(_SPEC.format(version=self._lab.api.version, image=_IMAGE, level=level))
+    def write_spec(self, level: int, names: Sequence[str] = ("shop",)) -> None:
+        write_applications(self._lab, names, level=level)
 
     def write_kubeconfig(self, namespace: str, token: str) -> str:
         """Return the option for a kubeconfig that leads through the line."""
@@ -91,7 +70,7 @@ class _Site:
             {"apiVersion": "batch/v1", "kind": "Job", "metadata": hook, "spec": {"template": pod}},
         ]
         text = "\n---\n".join(map(json.dumps, manifests)).replace("{{", '{{"{{"}}')
-        text = text.replace(f"{_IMAGE}:0", _IMAGE + ":{{ .Values.tag }}").replace("level-0", "level-{{ .Values.level }}")
+        text = text.replace(f"{IMAGE}:0", IMAGE + ":{{ .Values.tag }}").replace("level-0", "level-{{ .Values.level }}")
         (self._lab.folder / "chart/templates").mkdir(parents=True)
         (self._lab.folder / "chart/Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n")
         (self._lab.folder / "chart/templates/all.yaml").write_text(text)
@@ -118,25 +97,34 @@ def _as_manifest(live: dict[str, Any]) -> dict[str, Any]:
 
 
 def run() -> dict[str, object]:
-    """Run each command once."""
-    with ExitStack() as stack:
-        stack.enter_context(patch.object(host, "SERVERS", (1,)))
-        lab, line = stack.enter_context(start_lab()), stack.enter_context(open_line())
-        client = stack.enter_context(Client(lab.api.server.connection, on_warning=None))
-        (lab.folder / "admin.conf").write_text(lab.api.kubeconfig)
-        client.patch("deployments", "coredns", {"spec": {"replicas": 1}}, "kube-system")
-        stack.enter_context(run_pods(client, lab.folder / "admin.conf", "cp-1"))
-        default = {"name": "disk", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
-        client.create({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": default, "provisioner": "none"})
-        counts = _count_all(_Site(lab, line, client), client, lab.api.server.token)
-    return {"round-trips": counts}
+    """Count each command that changes an application once."""
+    with start_node() as (lab, client), open_line() as line:
+        return {"round-trips": _count_all(_Site(lab, line, client), client, lab.api.server.token)}
+
+
+def run_readings() -> dict[str, object]:
+    """Count `status`, `app` and one `kubectl get` for 3 and for 30 applications."""
+    counts = {}
+    with start_node() as (lab, client), open_line() as line, ExitStack() as stack:
+        site = _Site(lab, line, client)
+        peer = (str(newest("kubectl")), site.write_kubeconfig("default", lab.api.server.token))
+        listing = (*peer, "get", "deployments,statefulsets,cronjobs,pods", "--all-namespaces")
+        for size in READING_SIZES:
+            site.write_spec(0, [f"shop{number}" for number in range(size)])
+            site.count(*SLOTH, "up", "--yes", is_exact=False)
+            stack.enter_context(serve_logs(client, lab.folder / "certs", NODE))
+            site.count(*listing, is_exact=False)  # kubectl then knows the kinds
+            counts[f"status {size}"] = site.count(*SLOTH, "status")
+            counts[f"app {size}"] = site.count(*SLOTH, "app")
+            counts[f"kubectl {size}"] = site.count(*listing)
+    return {"reading-trips": counts}
 
 
 def _count_all(site: _Site, client: Client, admin_token: str) -> dict[str, int]:
     site.write_spec(0)
     site.count(*SLOTH, "up", "--yes", is_exact=False)
     site.write_chart()
-    token, _ = issue_token(Application(name="shop", namespace="shop", image=_IMAGE), "ci", 3600, client)
+    token, _ = issue_token(Application(name="shop", namespace="shop", image=IMAGE), "ci", 3600, client)
     credential = site.write_kubeconfig("shop", token)
     peer = (str(Path(helm(), "helm")), site.write_kubeconfig("peer", admin_token))
     upgrade = (*peer, "upgrade", "shop", "./chart", "--wait", "--reuse-values")
@@ -145,9 +133,9 @@ def _count_all(site: _Site, client: Client, admin_token: str) -> dict[str, int]:
     return {
         "variable": site.count(*SLOTH, "up", "--yes"),
         "helm variable": site.count(*upgrade, "--set=level=1"),
-        "deploy": site.count(*SLOTH, "app", "deploy", f"{_IMAGE}:1"),
+        "deploy": site.count(*SLOTH, "app", "deploy", f"{IMAGE}:1"),
         "helm deploy": site.count(*upgrade, "--set=tag=1"),
         "rollback": site.count(*SLOTH, "app", "rollback", "--yes"),
         "helm rollback": site.count(*peer, "rollback", "shop", "--wait"),
-        "credential": site.count(*SLOTH, "app", "deploy", credential, f"{_IMAGE}:2"),
+        "credential": site.count(*SLOTH, "app", "deploy", credential, f"{IMAGE}:2"),
     }

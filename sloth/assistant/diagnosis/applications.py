@@ -9,7 +9,7 @@ from sloth.assistant.diagnosis.cause import Cause, quote
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.names import Target, find_builtin
 from sloth.health.addons import name_owning_entry
-from sloth.health.applications.rule import JOB_CODES, OUTAGE_CODES, PART_CODES
+from sloth.health.applications.rule import CERTIFICATE_CODES, JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.applications.verdict import Fault, Verdict
 from sloth.kube.wire import Object
 from sloth.model.finding import Part
@@ -17,7 +17,9 @@ from sloth.model.severity import Severity
 
 _JUDGED_KINDS = ("Deployment", "StatefulSet", "CronJob", "Service", "Ingress")
 # Faults whose cause the diagnosis looks for in the workload.
-_TRACED = (*PART_CODES, *JOB_CODES, *OUTAGE_CODES)
+_TRACED = (*PART_CODES, *JOB_CODES, *OUTAGE_CODES, *CERTIFICATE_CODES, SERVICE_ASTRAY)
+# Causes that only repeat that a part is missing.
+_AFTER_DELETION = ("ingress-backend", "selector-mismatch")
 # Causes that the verdict overrules, because it rests on the same rules and on the responses that visitors get.
 _JUDGED = ("log-errors", "requests-failing", "job-still-running")
 _SYMPTOMS = (*_JUDGED, "log-warnings", "call-failed", "name-not-resolved", "probe-failing", "probe-flapping", "restarted")
@@ -58,10 +60,23 @@ def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_ro
     well = list_well_parts(verdicts) if is_routine else set()
     causes = [each for each in found if not (each.subject in well and (each.weight == "suspicion" or each.code in _JUDGED))]
     for verdict in reversed(verdicts):
+        causes = _subordinate(causes, verdict)
         for fault in reversed(verdict.faults):
             if fault.severity != "unknown":
                 causes = _fold_into_fault(causes, fault, fault.about or Part("Deployment", verdict.namespace, verdict.name))
     return causes
+
+
+def _subordinate(causes: Sequence[Cause], verdict: Verdict) -> list[Cause]:
+    """Let no cause in the objects of a faulty application be worse than its verdict, or repeat that a part is missing."""
+    if verdict.severity not in ("warning", "critical"):
+        return list(causes)
+    own = {*map(str, verdict.parts), *(str(Part(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}
+    own.add(str(Part("Service", verdict.namespace, f"{verdict.name}-db")))
+    repeated = _AFTER_DELETION if any(fault.code == "addon-missing" for fault in verdict.faults) else ()
+    limit = Severity[verdict.severity.upper()]
+    kept = [each for each in causes if not (each.subject in own and each.code in repeated)]
+    return [replace(each, severity=min(each.severity, limit)) if each.subject in own else each for each in kept]
 
 
 def _fold_into_fault(causes: Sequence[Cause], fault: Fault, about: Part) -> list[Cause]:

@@ -18,12 +18,11 @@ from sloth.assistant.probing.kubelet import NO_PATH
 from sloth.assistant.probing.pods import Socket, list_listening
 from sloth.assistant.waiting import wait_for_machines
 from sloth.errors import ConnectError, KubernetesError, SlothError
-from sloth.fleet.allowed import METADATA
 from sloth.fleet.scope import Scope
 from sloth.health.logs.dated import LOST_LOG, DatedLine, parse_log
 from sloth.kube import EVERYWHERE, ApiError, Resource
 from sloth.kube.api import selector_text
-from sloth.kube.wire import Object, Request
+from sloth.kube.wire import METADATA, Object, Request
 from sloth.kube.workloads.events import drop_overcome, in_order, last_seen
 from sloth.kube.workloads.listing import selects
 from sloth.kube.workloads.times import measure_age, read_http_date

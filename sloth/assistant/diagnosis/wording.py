@@ -56,7 +56,8 @@ def describe_facts(report: Report, withhold: Collection[str]) -> dict[str, Any]:
         "basis": _clean(report.basis),
         "reservation": _clean(report.reservation),
         "applications": [
-            {"name": each.name, "severity": each.severity, "words": _clean(each.words)} for each in report.applications
+            {"name": each.name, "severity": each.severity, "words": _clean(each.words), "version": _clean(each.version)}
+            for each in report.applications
         ],
         "failing": any(each.weight == "fault" for each in report.causes),
         "errors": _describe_repeated(report.facts.errors, withheld="log" in withhold),
@@ -148,7 +149,7 @@ def _write_applications(data: Row) -> str:
     """Write the verdict of a single application, or of those among several that are not healthy."""
     rows = data["applications"]
     shown = [row for row in rows if len(rows) == 1 or row["severity"] != "healthy"]
-    return "\n".join(f"Application {row['name']} ({row['severity']}): {row['words']}." for row in shown)
+    return "\n".join(f"Application {row['name']} ({row['severity']}, version {row['version']}): {row['words']}." for row in shown)
 
 
 def write_frequent_line(facts: Row, subject: str) -> str:

@@ -10,7 +10,6 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.applications.application import Application, list_applications
-from sloth.catalogue.folder import name_image_version
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.words import printable
@@ -28,24 +27,20 @@ def list_apps(options: Options) -> Outcome:
     """Raises SlothError."""
     loaded, record = find_cluster(options)
     verdicts: dict[str, Row] = {}
-    images: dict[str, str] = {}
     if record and record.founded and list_applications(loaded.spec):
         status, _ = check_cluster(options, "status", quiet=True)
         verdicts = {verdict["name"]: verdict for verdict in status.get("applications", ())}
-        images = status.get("images", {})
         loaded, record = cluster_of(options)  # the check may have fetched a newer state
-    rows = [
-        _describe(app, record, verdicts.get(app.name, {}), images.get(app.name, "")) for app in list_applications(loaded.spec)
-    ]
+    rows = [_describe(app, record, verdicts.get(app.name, {})) for app in list_applications(loaded.spec)]
     data = {"cluster": loaded.spec.name, "apps": rows}
     if not rows:
         return Outcome("Apps", data=data, text=f"{loaded.spec.name} has no application\nnext: sloth addons show app")
     return Outcome("Apps", data=data, show=partial(_show, rows))
 
 
-def _describe(app: Application, record: Record | None, verdict: Row, image: str) -> Row:
+def _describe(app: Application, record: Record | None, verdict: Row) -> Row:
     # After an interrupted deploy or rollback, the state has another version than the pods.
-    version = name_image_version(image) if image else record.addons.get(app.name, "") if record else ""
+    version = verdict.get("version") or (record.addons.get(app.name, "") if record else "")
     faults = verdict.get("faults", [])
     state = verdict.get("severity", _UNKNOWN) if version else _NOT_DEPLOYED
     steps = {_NOT_DEPLOYED: "sloth up", _UNKNOWN: "sloth status"}

@@ -11,7 +11,6 @@ from dataclasses import replace
 from datetime import datetime
 
 from sloth.errors import UsageError
-from sloth.fleet.allowed import METADATA
 from sloth.fleet.changes.draft import Draft, Outcome
 from sloth.fleet.changes.history import History
 from sloth.fleet.changes.manifests import check_segments
@@ -24,7 +23,7 @@ from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.applying.history import FIRST_PARTS, Kept, kept_in
 from sloth.kube.audit.auditor import person
-from sloth.kube.wire import Object
+from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.times import when
 from sloth.manifests.seal import KeySeal
 from sloth.model.change import RunOperation

@@ -45,7 +45,8 @@ def read_dependencies(spec: ClusterSpec, client: Client) -> dict[str, list[Depen
     objects = dict(zip(_KINDS, lists, strict=True))
     pods = objects["pods"]
     databases = client.list(CLUSTERS, "*", labels=DATABASE) if any(is_primary(pod) and is_replicated(pod) for pod in pods) else []
-    idle = {(each["metadata"]["namespace"], name) for each in databases for name in find_idle_replicas(client, each, pods)}
+    replicas = together([partial(find_idle_replicas, client, each, pods) for each in databases])
+    idle = {(each["metadata"]["namespace"], name) for each, names in zip(databases, replicas, strict=True) for name in names}
     objects["pods"] = [pod for pod in pods if (pod["metadata"]["namespace"], pod["metadata"]["name"]) not in idle]
     return find_dependencies(spec, build_snapshot(objects, {}))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from sloth.health.applications.rule import JOB_CODES, OUTAGE_CODES, PART_CODES
+from sloth.health.applications.rule import JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.observation import Observation
 from sloth.model.finding import Finding, quote
 
@@ -38,5 +38,7 @@ def _find_cause(effect: Finding, findings: Sequence[Finding], seen: Observation 
     candidates = [fault for fault in faults if fault.about in seen.parts and fault.about and fault.about.kind == "StatefulSet"]
     candidates += [fault for fault in faults if fault.about == effect.about]
     if effect.code in OUTAGE_CODES:
-        candidates += [each for each in findings if (each.subject, each.code) == (effect.subject, "addon-missing")]
+        candidates += [
+            each for each in findings if each.subject == effect.subject and each.code in ("addon-missing", SERVICE_ASTRAY)
+        ]
     return candidates[0] if candidates and candidates[0] is not effect else None

@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.deploys import list_deploys
 from sloth.applications.domain import name_in_traefik, name_issued_secret
-from sloth.applications.going_back import read_database
 from sloth.applications.issuance import has_issuer, read_issuance
-from sloth.applications.journal import JOURNAL_LABEL, LOCK_SECONDS, Journal, parse_journal
-from sloth.applications.pods import get_container, list_live_pods
+from sloth.applications.journal import LOCK_SECONDS, parse_journal
 from sloth.applications.postgres import is_replicated
-from sloth.catalogue.render import LABEL
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_statuses
+from sloth.health.applications.objects import check_objects
 from sloth.health.applications.parts import PartObserver, name_part
-from sloth.health.applications.processes import describe_process, list_claims
+from sloth.health.applications.processes import describe_process, list_claims, name_used_database
+from sloth.health.applications.reading import Namespace, read_namespaces, select_workloads
+from sloth.health.applications.rollouts import find_serving_image
 from sloth.health.applications.rule import WARNING_DAYS
 from sloth.health.applications.second_ingress import find_second_ingresses
 from sloth.health.applications.visit import read_certificate, visit_site
@@ -27,8 +28,8 @@ from sloth.health.certificates import DAY
 from sloth.health.observation import Observation, Site, Visit
 from sloth.health.pods import NAMESPACE
 from sloth.health.tally import FrontPage, Tally, advance_front_page, advance_rejection, advance_tally, count_requests
-from sloth.kube.kstatus import conditions, health
-from sloth.kube.threads import together
+from sloth.kube.threads import WIDTH, together
+from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import list_addresses
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Map, part, parts, text
@@ -37,7 +38,7 @@ from sloth.model.finding import Finding, Part
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-_WORKLOADS = ("deployments", "statefulsets", "cronjobs")
+_WIDTH = 48  # logs that are read at once, and sites that are requested at once
 _MOST_COUNTED = 10  # pods; a share needs only a sample
 _MOST_DIALLED = 3
 _CONFIRMATIONS = 5  # good requests that end an outage; a single request may miss the one bad replica
@@ -45,88 +46,100 @@ _RENEWAL_SECONDS = 3600
 
 
 class ApplicationObserver:
-    """Makes one observation of each application. `tallies` are those of the last one, and `now` is the API server's time."""
+    """Makes one observation of each application. `tallies` are those of the last one. `now` replaces the API server's time."""
 
-    def __init__(self, client: Client, tallies: Mapping[str, Tally], now: int, *, has_own_ingress: bool = True) -> None:
+    def __init__(
+        self, client: Client, tallies: Mapping[str, Tally], now: int | None = None, *, has_own_ingress: bool = True
+    ) -> None:
         self._client = client
         self._tallies = tallies
-        self._now = now
+        self._given_now = now
+        self._now = 0
         self._has_own_ingress = has_own_ingress
-        self._parts = PartObserver(client, now)
         self._pods: dict[str, list[IngressPod]] = {}  # by ingress class
         self._statuses: dict[IngressPod, Statuses] = {}
         self._errors: dict[IngressPod, str] = {}
 
-    def observe(self, names: Collection[str]) -> dict[str, Observation]:
-        """Raises SlothError if the objects cannot be listed."""
-        workloads = [item for kind in _WORKLOADS for item in self._client.list(kind, "*", labels=LABEL)]
-        deployments = _index([item for item in workloads if item["kind"] == "Deployment"], names)
-        listed = _index(self._client.list("ingresses", "*", labels=LABEL), deployments)
-        ingresses = {name: item for name, item in listed.items() if _list_domains(item)}
-        services = [each["metadata"] for each in self._client.list("services", "*", labels=LABEL)]
-        claims = self._client.list("persistentvolumeclaims", "*", labels=LABEL)
-        journals = {
-            (item["metadata"]["namespace"], item["metadata"]["labels"][JOURNAL_LABEL]): item
-            for item in self._client.list("configmaps", "*", labels=JOURNAL_LABEL)
-        }
-        self._pods = {name: list_ingress_pods(self._client, name) for name in set(map(_get_class, ingresses.values()))}
-        requests = [partial(self._visit, ingress, deployments[name]) for name, ingress in ingresses.items()]
-        visits = dict(zip(ingresses, together(requests), strict=True))
-        counted = [pod for pods in self._pods.values() for pod in pods[:_MOST_COUNTED] if pod.is_ready and pod.metrics_port]
-        together([partial(self._count, pod) for pod in counted])
-        all_ingresses = self._client.list("ingresses", "*") if ingresses else []
+    def observe(self, entries: Mapping[str, str]) -> dict[str, Observation]:
+        """Observe applications and standalone databases, given with their namespaces. Raises SlothError if a list fails."""
+        namespaces, ingresses = read_namespaces(self._client, entries)
+        self._now = int(self._client.transport.read_clock()) if self._given_now is None else self._given_now
+        found = {name: namespaces[place] for name, place in entries.items()}
+        sites = {name: site for name, place in entries.items() if (site := _find_site(name, place, found[name]))}
+        classes = {_get_class(ingress) for ingress, _ in sites.values()}
+        self._pods = {name: list_ingress_pods(self._client, name) for name in classes}
+        requested = {name for name, (ingress, _) in sites.items() if self._pods[_get_class(ingress)]}
+        width = WIDTH.set(WIDTH.get(_WIDTH))
+        try:
+            works: list[Callable[[], dict[str, Any]]] = [
+                partial(self._observe_sites, sites),
+                partial(self._find_faults, found, requested),
+            ]
+            described, faults = together(works)
+        finally:
+            WIDTH.reset(width)
         observations = {}
-        for name, deployment in deployments.items():
-            own = _select_parts(deployment, workloads)
-            jobs = {each["metadata"]["name"]: self._parts.find_failed_run(each) for each in own if each["kind"] == "CronJob"}
-            site, error = self._describe_site(ingresses[name], deployment, visits[name]) if name in ingresses else (None, "")
-            stored = journals.get((deployment["metadata"]["namespace"], name), {})
-            journal = parse_journal(stored)
-            observations[name] = Observation(
-                namespace=deployment["metadata"]["namespace"],
-                image=self._find_serving_image(dict(deployment), journal),
-                unfinished_image=journal.unfinished,
-                is_deploying=bool(journal.unfinished and journal.holder) and self._is_renewed(stored),
-                at=self._now,
-                deployed_at=journal.finished_at if journal.finished_at <= self._now + LOCK_SECONDS else 0,  # not in the future
-                failure=journal.failure,
-                site=site,
-                services=[meta["name"] for meta in services if meta["labels"][LABEL] == name],
-                jobs=jobs,
-                second_ingresses=find_second_ingresses(dict(ingresses[name]), all_ingresses) if name in ingresses else (),
-                parts=[name_part(each) for each in own],
-                processes=[describe_process(name, each, self._parts.list_runs(each)) for each in own],
-                claims=list_claims(own, claims),
-                deploys=list_deploys(journal),
-                archivers=[name_part(each) for each in own if is_replicated(dict(each))],
-                faults=self._find_faults(name, own, is_requested=bool(site and site.visit)),
-                error=error,
-            )
+        for name, place in entries.items():
+            site, error = described.get(name, (None, ""))
+            seconds = find_second_ingresses(sites[name][0], ingresses) if name in sites else ()
+            seen = self._describe(name, place, found[name])
+            observations[name] = replace(seen, site=site, error=error, second_ingresses=seconds, faults=faults[name])
         return observations
 
-    def _find_serving_image(self, deployment: dict[str, Any], journal: Journal) -> str:
-        """Return the site's image. During a rollout, the Deployment already names an image that may never become ready."""
-        wanted: str = get_container(deployment)["image"]
-        if not journal.unfinished and health(deployment).word == "Current":
-            return wanted
-        pods = list_live_pods(deployment, self._client, phase="Running")
-        ready = [pod for pod in pods if conditions(pod).get("Ready", {}).get("status") == "True"]
-        images: list[str] = [get_container({"spec": {"template": pod}})["image"] for pod in ready]
-        last_good = journal.deploys[-1].get("image", wanted) if journal.unfinished and journal.deploys else wanted
-        return next((image for image in images if image != wanted), wanted if images else last_good)
+    def _describe(self, name: str, place: str, namespace: Namespace) -> Observation:
+        """Return what the lists alone say of an entry."""
+        objects = namespace.select(name)
+        own = select_workloads(objects)
+        database = Part("StatefulSet", place, name_used_database(own))
+        if database in namespace.objects and database not in objects:
+            own.append(namespace.objects[database])
+        stored, site = namespace.journals.get(name, {}), objects.get(Part("Deployment", place, name))
+        journal, observer = parse_journal(stored), PartObserver(self._client, self._now, jobs=namespace.jobs)
+        claims = [f"{place}/{about.name}" for about in objects if about.kind == "PersistentVolumeClaim"]
+        return Observation(
+            namespace=place,
+            image=find_serving_image(site, journal, namespace.pods) if site else "",
+            unfinished_image=journal.unfinished,
+            is_deploying=bool(journal.unfinished and journal.holder) and self._is_renewed(stored),
+            at=self._now,
+            deployed_at=journal.finished_at if journal.finished_at <= self._now + LOCK_SECONDS else 0,  # not in the future
+            failure=journal.failure,
+            objects=list(objects),
+            jobs={each["metadata"]["name"]: observer.find_failed_run(each) for each in own if each["kind"] == "CronJob"},
+            parts=[name_part(each) for each in own],
+            processes=[describe_process(name, each, observer.list_runs(each)) for each in own],
+            claims=sorted({*claims, *list_claims(own)}),
+            deploys=list_deploys(journal),
+            archivers=[name_part(each) for each in own if is_replicated(each)],
+        )
+
+    def _observe_sites(self, sites: Mapping[str, tuple[Map, Map]]) -> dict[str, tuple[Site, str]]:
+        """Request each site, and only then read the counters, which must include those requests."""
+        visits = together([partial(self._visit, *site) for site in sites.values()])
+        counted = [pod for pods in self._pods.values() for pod in pods[:_MOST_COUNTED] if pod.is_ready and pod.metrics_port]
+        together([partial(self._count, pod) for pod in counted])
+        described = together(
+            [partial(self._describe_site, *site, visit) for site, visit in zip(sites.values(), visits, strict=True)]
+        )
+        return dict(zip(sites, described, strict=True))
 
     def _is_renewed(self, journal: Map) -> bool:
         """Return whether the journal was written just now."""
         times = [when(entry.get("time")) for entry in parts(journal["metadata"], "managedFields")]
         return any(time and abs(self._now - time.timestamp()) < LOCK_SECONDS for time in times)
 
-    def _find_faults(self, name: str, workloads: Sequence[Map], *, is_requested: bool) -> list[Finding]:
-        """The responses of a site say more than its log, and a database does not log its successful work."""
-        checks = []
-        for item in workloads:
-            reads_logs = item["kind"] == "Deployment" and not (is_requested and item["metadata"]["name"] == name)
-            checks.append(partial(self._parts.find_faults, name, item, reads_logs=reads_logs))
-        return [fault for faults in together(checks) for fault in faults]
+    def _find_faults(self, namespaces: Mapping[str, Namespace], requested: Collection[str]) -> dict[str, list[Finding]]:
+        """The responses of a `requested` site say more than its log, and a database does not log its successful work."""
+        checks, faults = [], {}
+        for name, namespace in namespaces.items():
+            objects, observer = namespace.select(name), PartObserver(self._client, self._now, namespace.pods, namespace.jobs)
+            faults[name] = list(check_objects(name, namespace, datetime.fromtimestamp(self._now, UTC)))
+            for item in select_workloads(objects):
+                reads_logs = item["kind"] == "Deployment" and not (name in requested and item["metadata"]["name"] == name)
+                checks.append(partial(observer.find_faults, name, item, reads_logs=reads_logs))
+        for fault in chain.from_iterable(together(checks)):
+            faults[fault.subject].append(fault)
+        return faults
 
     def _visit(self, ingress: Map, deployment: Map) -> Visit | str:
         """Return the visit, or why there was none: "" behind a controller that sloth does not know."""
@@ -257,17 +270,11 @@ class ApplicationObserver:
         return expires == visit.certificate.expires and self._now < min(expires, renewal + _RENEWAL_SECONDS)
 
 
-def _index(items: Sequence[Map], names: Collection[str]) -> dict[str, Map]:
-    """Return the objects that are named after their application."""
-    named = ((item["metadata"]["name"], item) for item in items)
-    return {name: item for name, item in named if name in names and item["metadata"]["labels"][LABEL] == name}
-
-
-def _select_parts(deployment: Map, workloads: Sequence[Map]) -> list[Map]:
-    """Return the workloads of the site's application, and the database that the site uses."""
-    meta = deployment["metadata"]
-    database = Part("StatefulSet", meta["namespace"], read_database(dict(deployment)))
-    return [item for item in workloads if item["metadata"]["labels"][LABEL] == meta["name"] or name_part(item) == database]
+def _find_site(name: str, place: str, namespace: Namespace) -> tuple[Object, Object] | None:
+    """Return the Ingress and the Deployment of an application with a domain, if both exist."""
+    objects = namespace.select(name)
+    ingress, deployment = (objects.get(Part(kind, place, name)) for kind in ("Ingress", "Deployment"))
+    return (ingress, deployment) if ingress and deployment and _list_domains(ingress) else None
 
 
 def _identify_version(deployment: Map) -> str:

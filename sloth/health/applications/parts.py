@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import cache, partial
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
@@ -13,13 +12,16 @@ from sloth.applications.pods import CONTAINER, get_container
 from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
 from sloth.applications.streaming import find_idle_replicas
 from sloth.errors import ConnectError, KubernetesError
-from sloth.health.applications.rule import report_part
+from sloth.health.applications.rollouts import check_rollout, select_live_pods
+from sloth.health.applications.rule import JOB_FAILED, report_part
 from sloth.health.logs.dated import parse_log
 from sloth.health.logs.rates import Failure, Tally
 from sloth.kube import ApiError
-from sloth.kube.workloads.listing import controller, selects
+from sloth.kube.wire import Object, Request, ok
+from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.log_lines import LogOptions
 from sloth.kube.workloads.runs import measure_overrun
-from sloth.kube.workloads.verdict import list_looping, read_state
+from sloth.kube.workloads.verdict import list_looping, list_statuses, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
 from sloth.model.copies import INSTANCE_OF
 from sloth.model.finding import Finding, Part
@@ -29,7 +31,6 @@ from sloth.model.words import format_age, pluralize
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-_PART_OF = "app.kubernetes.io/part-of"
 _MOST_LOGS = 2  # of one workload
 _LOG_LINES = 1000
 _LOG_CHARACTERS = 1 << 20  # that are parsed
@@ -43,18 +44,18 @@ def name_part(workload: Map) -> Part:
 
 def _list_backing_off(pod: Map) -> list[Map]:
     """Return the statuses of containers that wait for a restart. The count of ready pods is older, and may not show them."""
-    statuses = parts(part(pod, "status"), "containerStatuses")
+    statuses = list_statuses(pod)
     return [status for status in statuses if part(part(status, "state"), "waiting").get("reason") == "CrashLoopBackOff"]
 
 
 class PartObserver:
-    """Reads the pods, Jobs and logs of workloads. Methods raise SlothError if objects cannot be listed."""
+    """Judges workloads by the pods and Jobs of their namespace, and reads their logs. Methods raise SlothError."""
 
-    def __init__(self, client: Client, now: int) -> None:
+    def __init__(self, client: Client, now: int, pods: Sequence[Object] = (), jobs: Sequence[Object] = ()) -> None:
         self._client = client
         self._now = datetime.fromtimestamp(now, UTC)
-        self._list_jobs = cache(partial(client.list, "jobs"))
-        self._list_pods = cache(partial(client.list, "pods", labels=_PART_OF))
+        self._pods = pods
+        self._jobs = jobs
 
     def find_failed_run(self, cron_job: Map) -> str:
         """Return the name of the last Job that has ended if that Job has failed, or else ""."""
@@ -65,13 +66,12 @@ class PartObserver:
         """Return the findings about one workload of the application `name`."""
         if workload["kind"] == "CronJob":
             return list(self._check_runs(name, workload))
-        pods = self._list_pods(workload["metadata"]["namespace"])
-        own = [pod for pod in pods if selects(workload["spec"]["selector"], pod["metadata"]["labels"])]
-        own = [pod for pod in own if "deletionTimestamp" not in pod["metadata"]]
+        own = select_live_pods(dict(workload), self._pods)
         ready = [pod for pod in own if read_state(pod).tone == "good"] if reads_logs else []
         about = name_part(workload)
         replicas = self._check_replicas(name, about) if about.kind == "StatefulSet" and is_replicated(dict(workload)) else ()
-        return [*self._check_restarts(name, about, own), *self._check_logs(name, about, ready), *replicas]
+        rollout = check_rollout(name, about, dict(workload), own, self._now) if about.kind == "Deployment" else ()
+        return [*rollout, *self._check_restarts(name, about, own), *self._check_logs(name, about, ready), *replicas]
 
     def _check_replicas(self, name: str, about: Part) -> Iterator[Finding]:
         pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
@@ -96,7 +96,7 @@ class PartObserver:
     def list_runs(self, cron_job: Map) -> list[Map]:
         """List the Jobs of a CronJob, the oldest first. Any other workload has none."""
         meta = cron_job["metadata"]
-        own = [job for job in self._list_jobs(meta["namespace"]) if (controller(job) or {}).get("uid") == meta["uid"]]
+        own = [job for job in self._jobs if (controller(job) or {}).get("uid") == meta["uid"]]
         return sorted(own, key=lambda job: (job["metadata"]["creationTimestamp"], job["metadata"]["name"]))
 
     def _find_last_run(self, cron_job: Map) -> Map | None:
@@ -109,10 +109,15 @@ class PartObserver:
             summary = f"a run of {about.name} has not ended for {format_age(int(seconds))}, so the later runs were skipped"
             yield report_part(Severity.WARNING, name, about, summary, "hangs", code="job-still-running")
         elif (last := self._find_last_run(cron_job)) and read_state(last).code == "job-complete":
-            pods = [
-                pod for pod in self._list_pods(about.namespace) if (controller(pod) or {}).get("uid") == last["metadata"]["uid"]
-            ]
-            yield from self._check_logs(name, about, pods)
+            yield from self._check_logs(name, about, self._list_pods(last))
+        active = [run for run in self.list_runs(cron_job) if read_state(run).tone == "good"]
+        states = [read_state(pod) for run in active for pod in self._list_pods(run)]
+        if stuck := [state for state in states if state.code in ("image-pull", "cannot-start", "unschedulable")]:
+            summary = f"a run of {about.name} cannot start ({stuck[0].words})"
+            yield report_part(Severity.WARNING, name, about, summary, "cannot start", code=JOB_FAILED)
+
+    def _list_pods(self, job: Map) -> list[Object]:
+        return [pod for pod in self._pods if (controller(pod) or {}).get("uid") == job["metadata"]["uid"]]
 
     def _check_restarts(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
         looping = [status for pod in pods for status in (*list_looping(pod, self._now), *_list_backing_off(pod))]
@@ -150,8 +155,12 @@ class PartObserver:
         if status is None:
             return None
         # The kubelet's limit of bytes would drop the newest lines. The tail is bounded, because runtimes split lines at 16 KiB.
-        lines = self._client.logs(meta["name"], meta["namespace"], container=CONTAINER, timestamps=True, tail=_LOG_LINES)
-        texts = [line.text for line in lines]
+        query = LogOptions(timestamps=True, tail=_LOG_LINES).query(CONTAINER)
+        path = self._client.resource("pods").path(meta["namespace"], meta["name"], "log")
+        # Unlike `Client.logs`, a plain request needs no connection of its own, which would cost two more round trips.
+        request = Request("GET", path, query, what=f"get the log of pod {meta['name']}")
+        body = ok(self._client.send(request), request).body
+        texts = [line.decode(errors="replace") for line in body.split(b"\n") if line]
         fitting = sum(size <= _LOG_CHARACTERS for size in accumulate(map(len, reversed(texts))))
         log = parse_log(texts[len(texts) - fitting :], self._now)
         return Tally(log, container, status).find_failure(minutes=_ERROR_MINUTES)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from sloth.applications.going_back import read_database
 from sloth.health.observation import Process
 from sloth.kube.workloads.verdict import count_pods, read_state
 from sloth.kube.workloads.view import Map, parts, text
@@ -39,15 +40,20 @@ def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) 
     )
 
 
-def list_claims(workloads: Sequence[Map], claims: Sequence[Map]) -> list[str]:
-    """Name the PVCs among `claims` that these workloads mount, as NAMESPACE/NAME."""
+def list_claims(workloads: Sequence[Map]) -> list[str]:
+    """Name the PVCs that these workloads mount, as NAMESPACE/NAME. A PVC that was deleted may still have backups."""
     mounted = {
         f"{workload['metadata']['namespace']}/{volume['persistentVolumeClaim']['claimName']}"
         for workload in workloads
         for volume in parts(_get_pod_spec(workload), "volumes")
         if "persistentVolumeClaim" in volume
     }
-    return sorted(mounted & {f"{claim['metadata']['namespace']}/{claim['metadata']['name']}" for claim in claims})
+    return sorted(mounted)
+
+
+def name_used_database(workloads: Sequence[Map]) -> str:
+    """Return the name of the database that these workloads use, or ""."""
+    return next(filter(None, (read_database(workload["spec"].get("jobTemplate", workload)) for workload in workloads)), "")
 
 
 def _get_pod_spec(workload: Map) -> Map:

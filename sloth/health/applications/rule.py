@@ -22,9 +22,11 @@ CERTIFICATE_CODES = ("site-certificate-missing", "site-certificate-expiring")
 SITE_CODES = (*OUTAGE_CODES, *CERTIFICATE_CODES)
 JOB_FAILED = "job-failed"
 SECOND_INGRESS = "site-second-ingress"
+ROLLOUT_FAILING = "rollout-failing"
+SERVICE_ASTRAY = "service-without-pods"
 JOB_CODES = (JOB_FAILED, "job-still-running")
 # Of several findings about one workload, the first in this order is the cause.
-PART_CODES = ("addon-scaled-down", "pods-restarting", "pods-not-ready", "log-errors", "requests-failing")
+PART_CODES = ("addon-scaled-down", ROLLOUT_FAILING, "pods-restarting", "pods-not-ready", "log-errors", "requests-failing")
 WARNING_DAYS = 14  # cert-manager renews a certificate of 45 days when 15 are left
 _RECENT = 7200  # seconds; failures in a longer time may be long over
 
@@ -36,6 +38,11 @@ def report_part(severity: Severity, name: str, about: Part, summary: str, words:
         role = "" if about.name == name else f"{role} {about.name.removeprefix(f'{name}-')}"
     finding = report(severity, AREA, name, summary, suggest_diagnosis(about), code=code)
     return replace(finding, about=about, brief=f"{role} {words}" if role else _capitalize(words))
+
+
+def report_missing(name: str, summary: str) -> Finding:
+    """Make the finding that an object of the entry `name` was deleted."""
+    return replace(critical(AREA, name, summary, "sloth addons apply", code="addon-missing"), brief="A part is missing")
 
 
 def suggest_diagnosis(about: Part) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from sloth.applications.application import name_database
 from sloth.applications.domain import list_domains
 from sloth.catalogue.folder import name_image_version
 from sloth.health.observation import Observation, Process
@@ -52,13 +53,14 @@ class Verdict:
 def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: Mapping[str, int]) -> Verdict:
     """Sum up the findings about all addons into the verdict on the application `name`. `backups` has all PVCs."""
     seen = view.applications.get(name, Observation())
+    entry = next(entry for entry in view.spec.addons if entry.name == name)
     # A shared database is another entry of the spec, so its findings have another subject.
-    own = [finding for finding in findings if finding.subject == name or finding.about in seen.parts]
+    shared = [finding for finding in findings if finding.subject == name_database(entry) and finding.severity != Severity.HEALTHY]
+    own = [finding for finding in findings if finding.subject == name or finding.about in seen.parts or finding in shared]
     causes = [finding for finding in own if finding.severity != Severity.HEALTHY and not finding.follows]
     causes.sort(key=lambda finding: -finding.severity)
     first = next(iter(causes or own), None)
     severity = worst(finding.severity for finding in own)
-    entry = next(entry for entry in view.spec.addons if entry.name == name)
     served = seen.site.visit.certificate if seen.site and seen.site.visit else None
     return Verdict(
         name=name,
@@ -69,13 +71,19 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
         urls=seen.site.list_urls(view.local_https_port) if seen.site else [],
         parts=list(seen.parts),
         at=view.now,
-        version=name_image_version(seen.image) if seen.image else view.addons.get(name, ""),
+        version=name_version(seen.image, seen.processes) or view.addons.get(name, ""),
         domains=list(seen.site.domains if seen.site else list_domains(entry.values)),
         certificate_expires=served.expires if served else 0,
         processes=list(seen.processes),
         deploys=list(reversed(seen.deploys)),
         backups={claim: time for claim, time in backups.items() if claim in seen.claims},
     )
+
+
+def name_version(serving: str, processes: Sequence[Process]) -> str:
+    """Return the version of the image that the site serves, else that of a worker or job, else ""."""
+    images = [serving, *(process.image for process in processes if process.role in ("worker", "job"))]
+    return next((name_image_version(image) for image in images if image), "")
 
 
 def _describe_fault(cause: Finding, findings: Sequence[Finding]) -> Fault:

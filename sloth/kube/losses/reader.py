@@ -11,9 +11,8 @@ from sloth.kube.api import EVERY, PAGE, page_of
 from sloth.kube.calls import Call, later
 from sloth.kube.losses.objects import group_of, is_custom_group, namespace_of, uid_of
 from sloth.kube.resource import Resource, preferred
-from sloth.kube.wire import JSON, Answer, Object, Request, loads
+from sloth.kube.wire import JSON, METADATA, Answer, Object, Request, loads
 
-_METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 _DISCOVERY = Resource("", "v1", "the list of kinds", "")
 _MAX_SINGLE_READS = 10  # of one kind in one namespace; after that, a list is quicker
 READ_ERRORS = (ConnectError, KubernetesError)
@@ -78,7 +77,7 @@ class Reader:
 
     def read_all(self, kinds: Sequence[Resource], namespace: str, *, whole: bool = False) -> Call[list[Object]]:
         """List these kinds side by side, in one namespace or, without one, everywhere. Only metadata, unless `whole`."""
-        accept = JSON if whole else _METADATA
+        accept = JSON if whole else METADATA
         # Apart, so that a broken extension of the API does not hide the claims and Secrets.
         yield from self._fetch([kind for kind in kinds if not is_custom_group(kind.group)], namespace, accept)
         yield from self._fetch([kind for kind in kinds if is_custom_group(kind.group)], namespace, accept)

@@ -7,15 +7,19 @@ import json
 import math
 from collections.abc import Sequence
 from dataclasses import asdict, replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from functools import cache
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from sloth.applications.journal import Journal
 from sloth.backup.recent import Recent
 from sloth.backup.state import Row
 from sloth.certificates.file import CertificateFile
 from sloth.health.addons import judge_applications
+from sloth.health.applications.parts import name_part
+from sloth.health.applications.processes import describe_process
+from sloth.health.applications.rollouts import check_rollout, find_serving_image, select_live_pods
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Observation, Site, Visit
 from sloth.health.probe import summarize
@@ -40,7 +44,7 @@ _DISTANCES = {"fsn1": 5.0, "eu-west-1": 20.0, "europe-north1": 17.0}
 _RELAYED, _RELAY = ("worker-1", "worker-2"), "control-1"
 
 
-def probe(now: float, record: DemoRecord, workloads: Sequence[Object]) -> bytes:
+def probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
     """The JSON of a `Probe`: disks are filling up, and at first the certificates expire soon."""
     leases = [
         Lease(
@@ -70,11 +74,12 @@ def probe(now: float, record: DemoRecord, workloads: Sequence[Object]) -> bytes:
         backups=Recent(rows=backups, is_elsewhere=True),
     )
     found = summarize(view, {each.name: each.region for each in MACHINES})
-    return json.dumps(asdict(replace(found, applications=_judge_application(view, workloads)))).encode()
+    return json.dumps(asdict(replace(found, applications=_judge_application(view, objects)))).encode()
 
 
-def _judge_application(view: View, workloads: Sequence[Object]) -> list[Verdict]:
+def _judge_application(view: View, objects: Sequence[Object]) -> list[Verdict]:
     """Apply the real rules to the application's simulated workloads."""
+    workloads = [item for item in objects if item["kind"] in ("Deployment", "StatefulSet")]
     listed = Facts(values={ADDONS: "\n".join(map(_print_workload, workloads)) + "\nend"}, asked_at=view.now)
     installed = {NAME: DEPLOYS[-1].version}
     with_application = replace(
@@ -84,7 +89,7 @@ def _judge_application(view: View, workloads: Sequence[Object]) -> list[Verdict]
         spec=ClusterSpec(name="", addons=(ENTRY,)),
         record=replace(view.record, addons=installed),
         addons=installed,
-        applications={NAME: _observe_application(workloads)},
+        applications={NAME: _observe_application(objects, datetime.fromtimestamp(view.now, UTC))},
     )
     # The demo has neither the files of volume backups nor a TLS server from which these facts could be read.
     backups, expires = {CLAIM: max(row.taken for row in view.backups.rows)}, view.now + CERTIFICATE_LIFETIME.total_seconds()
@@ -101,12 +106,22 @@ def _count_ready(item: Object) -> int:
     return int(item.get("status", {}).get("readyReplicas", 0))
 
 
-def _observe_application(workloads: Sequence[Object]) -> Observation:
+def _observe_application(objects: Sequence[Object], now: datetime) -> Observation:
     """The simulated site responds as long as one of its pods is ready."""
-    is_served = any(item["metadata"]["name"] == NAME and _count_ready(item) for item in workloads)
-    visit = Visit(status=200) if is_served else Visit(status=503, failure="responds with 503")
-    parts = [Part(item["kind"], NAME, item["metadata"]["name"]) for item in workloads]
-    return Observation(namespace=NAME, site=Site(domains=[ENTRY.values["domain"]], visit=visit), parts=parts)
+    pods = [item for item in objects if item["kind"] == "Pod"]
+    workloads = {name_part(item): item for item in objects if item["kind"] != "Pod"}
+    deployments = {about: item for about, item in workloads.items() if about.kind == "Deployment"}
+    site = deployments.get(Part("Deployment", NAME, NAME))
+    visit = Visit(status=200) if site and _count_ready(site) else Visit(status=503, failure="responds with 503")
+    rollouts = [check_rollout(NAME, about, item, select_live_pods(item, pods), now) for about, item in deployments.items()]
+    return Observation(
+        namespace=NAME,
+        image=find_serving_image(site, Journal(), pods) if site else "",
+        site=Site(domains=[ENTRY.values["domain"]], visit=visit),
+        parts=list(workloads),
+        processes=[describe_process(NAME, item) for item in workloads.values()],
+        faults=[finding for findings in rollouts for finding in findings],
+    )
 
 
 def _describe_node(lease: Lease, number: int) -> Node:

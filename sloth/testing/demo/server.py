@@ -66,8 +66,9 @@ class DemoKube(FakeKube):
             from sloth.testing.demo import machines  # the health rules would delay the start
 
             with self.cluster.lock:
-                workloads = [item for kind in ("Deployment", "StatefulSet") for item in self.cluster.find(kind, application.NAME)]
-            return Reply(200, machines.probe(time.time(), self.record, workloads), {"Content-Type": "application/json"})
+                kinds = ("Deployment", "StatefulSet", "CronJob", "Pod")
+                objects = [item for kind in kinds for item in self.cluster.find(kind, application.NAME)]
+            return Reply(200, machines.probe(time.time(), self.record, objects), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/scan":
             return Reply(200, security.scan_machines(), {"Content-Type": "application/json"})
         if user and query.get("dryRun") and (verdict := security.judge_pods(self.cluster, method, parts.path, body)):

@@ -8,23 +8,29 @@ from datetime import UTC, datetime
 
 from pydantic import BaseModel, Field
 
+from sloth.applications.app import PART_OF
 from sloth.applications.deploys import list_deploys
-from sloth.applications.going_back import read_database
 from sloth.applications.journal import JOURNAL_LABEL, Journal, name_journal, parse_journal
+from sloth.applications.postgres import is_database_object
 from sloth.catalogue.apply_set import SPACE, set_name
-from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.render import LABEL
 from sloth.fleet.plans.app_parts import find_app_part
-from sloth.health.applications.verdict import Verdict
+from sloth.health.applications.processes import describe_process, list_claims, name_used_database
+from sloth.health.applications.reading import name_entry
+from sloth.health.applications.rollouts import find_serving_image, is_switching
+from sloth.health.applications.verdict import Verdict, name_version
+from sloth.health.observation import Process
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.verdict import Tone, count_pods, judge
-from sloth.kube.workloads.view import part, text
 from sloth.web.failures import Refusal
 from sloth.web.overview.addresses import Address, describe_addresses, route_ingress
 
 _DEPLOYMENTS, _CRONJOBS, _STATEFULSETS = "deployments.apps", "cronjobs.batch", "statefulsets.apps"
 _INGRESSES, _CLAIMS, _JOURNALS = "ingresses.networking.k8s.io", "persistentvolumeclaims", "configmaps"
+_PODS = "pods"
+_WORKLOADS_BY_KIND = {"Deployment": _DEPLOYMENTS, "CronJob": _CRONJOBS, "StatefulSet": _STATEFULSETS}
+_WORKLOADS = tuple(_WORKLOADS_BY_KIND.values())
 _LABELS = dict.fromkeys((_DEPLOYMENTS, _CRONJOBS, _STATEFULSETS, _INGRESSES, _CLAIMS), LABEL) | {_JOURNALS: JOURNAL_LABEL}
 
 ObjectsByKind = Mapping[str, list[Object] | None]  # None for a kind that the caller may not list
@@ -58,7 +64,7 @@ class RunningApplication(BaseModel):
     name: str
     namespace: str
     addresses: list[Address]
-    version: str = Field(description="The tag of the site's image.")
+    version: str = Field(description="The tag of the image that the site serves. Empty if it is not known.")
     deployed: datetime | None = Field(description="The end of the last complete deploy, if it is known.")
     parts: list[ApplicationPart]
     claims: list[str] = Field(description="The application's PVCs, as NAMESPACE/NAME for `sloth volumes restore`.")
@@ -76,21 +82,27 @@ class WholeApplication(RunningApplication):
     versions: list[ApplicationVersion] = Field(description="Newest first.")
 
 
-async def read_application(client: AsyncClient, item: Object) -> WholeApplication:
-    """Read the application to which this workload belongs. Raises SlothError."""
-    objects = await read_objects(client, item["metadata"]["namespace"])
-    running = describe_application(item, objects)
-    stored = await _list_revisions(client, running.name)
+async def read_application(client: AsyncClient, name: str, namespace: str, objects: ObjectsByKind) -> WholeApplication:
+    """Describe an application, and read its history. Raises SlothError."""
+    running, stored = await asyncio.gather(describe_application(client, name, namespace, objects), _list_revisions(client, name))
     if stored is None:
         running.unread.append("versions")
     # The journal has the deploys that stored no revision, and stands in for the revisions that a member may not read.
     noted = [
         ApplicationVersion(revision=0, version=deploy.version, when=deploy.at, author=deploy.author)
-        for deploy in reversed(list_deploys(_find_journal(objects, running.name, running.namespace)))
+        for deploy in reversed(list_deploys(_find_journal(objects, name, namespace)))
         if stored is None or deploy.is_unstored
     ]
     versions = sorted([*noted, *(stored or ())], key=lambda each: each.when, reverse=True)
     return WholeApplication(**dict(running), versions=versions)
+
+
+async def read_application_of(client: AsyncClient, item: Object) -> WholeApplication:
+    """Read the application to which this workload belongs. Raises SlothError."""
+    found, namespace = find_app_part(item), item["metadata"].get("namespace", "")
+    if found is None:
+        raise Refusal(422, "web/invalid-request", "this is no workload of an application of the spec", hint="sloth app")
+    return await read_application(client, found.application, namespace, await read_objects(client, namespace))
 
 
 async def read_objects(client: AsyncClient, namespace: str) -> ObjectsByKind:
@@ -99,44 +111,60 @@ async def read_objects(client: AsyncClient, namespace: str) -> ObjectsByKind:
     return dict(zip(_LABELS, lists, strict=True))
 
 
-async def list_readable(client: AsyncClient, kind: str, namespace: str) -> list[Object] | None:
+async def list_readable(client: AsyncClient, kind: str, namespace: str, labels: str = "") -> list[Object] | None:
     """List the applications' objects of one kind, or return None if the caller may not. Raises SlothError."""
     try:
-        return await client.list(kind, namespace, labels=_LABELS[kind])
+        return await client.list(kind, namespace, labels=labels or _LABELS[kind])
     except ApiError as error:
         if error.status != 403:
             raise
         return None
 
 
-def describe_application(item: Object, objects: ObjectsByKind) -> RunningApplication:
-    """Describe the application to which this workload belongs. Raises Refusal for any other object."""
-    found = find_app_part(item)
-    if found is None:
-        raise Refusal(422, "web/invalid-request", "this is no workload of an application of the spec", hint="sloth app")
-    name, namespace = found.application, item["metadata"]["namespace"]
-    own = {kind: [each for each in _select(objects, kind, namespace) if _name_entry(each) == name] for kind in objects}
-    database = read_database(item["spec"].get("jobTemplate", item))
+def name_applications(objects: ObjectsByKind) -> set[tuple[str, str]]:
+    """Return the name and namespace of each application that has a site, a worker, a job or a database."""
+    workloads = [item for kind in _WORKLOADS for item in objects[kind] or () if _is_part(item)]
+    return {(name_entry(item), item["metadata"]["namespace"]) for item in workloads}
 
-    def select_database(kind: str) -> list[Object]:
-        return [each for each in _select(objects, kind, namespace) if each["metadata"]["name"] == database]
 
-    workloads = [(kind, each, find_app_part(each)) for kind in (_DEPLOYMENTS, _CRONJOBS) for each in own[kind]]
-    parts = [_describe_part(member.role, member.key or "web", kind, each) for kind, each, member in workloads if member]
-    servers = own[_STATEFULSETS] or select_database(_STATEFULSETS)
-    parts += [_describe_part("database", "db", _STATEFULSETS, each) for each in servers]
-    shared = [each for each in select_database(_CLAIMS) if _name_entry(each) != name]
-    finished_at = _find_journal(objects, name, namespace).finished_at
+def _is_part(workload: Object) -> bool:
+    if workload["kind"] == "StatefulSet":
+        return is_database_object(workload) and workload["metadata"]["name"] == f"{name_entry(workload)}-db"
+    return find_app_part(workload) is not None
+
+
+def find_site(name: str, namespace: str, objects: ObjectsByKind) -> Object | None:
+    """Return the main Deployment of an application."""
+    named = (item for item in _select(objects, _DEPLOYMENTS, namespace) if item["metadata"]["name"] == name)
+    return next(filter(_is_part, named), None)
+
+
+async def describe_application(client: AsyncClient, name: str, namespace: str, objects: ObjectsByKind) -> RunningApplication:
+    """Describe what is left of an application. Raises SlothError."""
+    own = {kind: [each for each in _select(objects, kind, namespace) if name_entry(each) == name] for kind in objects}
+    workloads = [item for kind in _WORKLOADS for item in own[kind] if _is_part(item)]
+    claims = {*list_claims(workloads), *(f"{namespace}/{each['metadata']['name']}" for each in own[_CLAIMS])}
+    database = name_used_database(workloads)
+    near = [item for kind in (_STATEFULSETS, _CLAIMS) for item in _select(objects, kind, namespace)]
+    foreign = [item for item in near if item["metadata"]["name"] == database and name_entry(item) != name]
+    shared = [item for item in foreign if item["kind"] == "StatefulSet"]
+    is_own = database == f"{name}-db" and not foreign
+    if is_own:
+        claims.add(f"{namespace}/{database}")  # its backups outlast the StatefulSet and the PVC
+    processes = [describe_process(name, item) for item in (*workloads, *shared)]
+    site, journal = find_site(name, namespace, objects), _find_journal(objects, name, namespace)
+    is_needed = site is not None and is_switching(site, journal)
+    pods = await list_readable(client, _PODS, namespace, f"{PART_OF}={name}") if is_needed else []
     return RunningApplication(
         name=name,
         namespace=namespace,
         addresses=describe_addresses(route for ingress in own[_INGRESSES] for route in route_ingress(ingress)),
-        version=next((name_image_version(each.image) for each in parts if each.role == "web"), ""),
-        deployed=datetime.fromtimestamp(finished_at, UTC) if 0 < finished_at < 2**32 else None,  # members can edit the journal
-        parts=parts,
-        claims=[f"{namespace}/{each['metadata']['name']}" for each in own[_CLAIMS]],
-        shared_claims=[f"{namespace}/{each['metadata']['name']}" for each in shared],
-        unread=[kind.partition(".")[0] for kind, items in objects.items() if items is None],
+        version="" if pods is None else name_version(find_serving_image(site, journal, pods) if site else "", processes),
+        deployed=datetime.fromtimestamp(journal.finished_at, UTC) if 0 < journal.finished_at < 2**32 else None,  # editable
+        parts=[_describe_part(*pair) for pair in zip(processes, (*workloads, *shared), strict=True)],
+        claims=sorted(claims),
+        shared_claims=[f"{namespace}/{database}"] if database and not is_own else [],
+        unread=[kind.partition(".")[0] for kind, items in {**objects, _PODS: pods}.items() if items is None],
     )
 
 
@@ -147,10 +175,6 @@ def _select(objects: ObjectsByKind, kind: str, namespace: str) -> list[Object]:
 def _find_journal(objects: ObjectsByKind, name: str, namespace: str) -> Journal:
     journals = {each["metadata"]["name"]: each for each in _select(objects, _JOURNALS, namespace)}
     return parse_journal(journals.get(name_journal(name)))
-
-
-def _name_entry(item: Object) -> str:
-    return text(part(item["metadata"], "labels"), LABEL)
 
 
 async def _list_revisions(client: AsyncClient, name: str) -> list[ApplicationVersion] | None:
@@ -167,23 +191,14 @@ async def _list_revisions(client: AsyncClient, name: str) -> list[ApplicationVer
     ]
 
 
-def _describe_part(role: str, process: str, kind: str, item: Object) -> ApplicationPart:
-    spec, wanted = item["spec"], None
-    if kind == _CRONJOBS:
-        state = "suspended" if spec.get("suspend") else f"{spec['schedule']} {spec.get('timeZone', '')}".strip()
-        spec = spec["jobTemplate"]["spec"]
-    else:
-        ready, wanted = count_pods(item)
-        state = f"{ready} of {wanted} ready" if wanted else "no pods"
-    image = spec["template"]["spec"]["containers"][0]["image"]
-    tagged = image.partition("@")[0]
+def _describe_part(process: Process, workload: Object) -> ApplicationPart:
     return ApplicationPart(
-        role=role,
-        process=process,
-        resource=kind,
-        name=item["metadata"]["name"],
-        tone=judge(item, datetime.now(UTC))[0],
-        state=state,
-        replicas=wanted,
-        image=tagged if ":" in tagged.rpartition("/")[2] else image,
+        role=process.role,
+        process=process.name,
+        resource=_WORKLOADS_BY_KIND[process.about.kind],
+        name=process.about.name,
+        tone=judge(workload, datetime.now(UTC))[0],
+        state=process.state,
+        replicas=None if process.role == "job" else count_pods(workload)[1],
+        image=process.image,
     )

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pydantic import BaseModel, Field
 
 from sloth.fleet.timeline import Reference, refer
-from sloth.health.addons import name_application
+from sloth.health.addons import name_owning_entry
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.resource import key_of, match
@@ -46,6 +46,7 @@ class Application(BaseModel):
     workloads: list[Reference] = Field(description="The main workload comes first.")
     addresses: list[Address] = Field(description=f"At most {MOST_ADDRESSES}.")
     verdict: str = Field(default="", description="The health in words, for an application in the spec. Requires `get health`.")
+    version: str = Field(default="", description="The version that serves, if there is a verdict.")
     is_in_spec: bool = Field(default=False, exclude=True)
 
 
@@ -121,7 +122,7 @@ def _describe_application(
         wanted=wanted,
         workloads=[refer(key) for key in keys],
         addresses=describe_addresses(route for key in keys for route in routes[key])[:MOST_ADDRESSES],
-        is_in_spec=any(map(name_application, workloads.values())),
+        is_in_spec=any(map(name_owning_entry, workloads.values())),
     )
 
 
@@ -137,14 +138,20 @@ def rank_applications(found: Applications, problems: Iterable[Concern], verdicts
             for about in (problem.about, *affected):
                 tones[about].append(problem.tone)
     judged = {(verdict.namespace, verdict.name): verdict for verdict in verdicts}
+    gone = judged.keys() - {(item.namespace, item.name) for item in found.items}
+    empty = [
+        Application(name=name, namespace=place, tone="neutral", ready=0, wanted=0, workloads=[], addresses=[])
+        for place, name in gone
+    ]
     items = []
-    for item in found.items:
-        worst = min([item.tone, *(tone for workload in item.workloads for tone in tones[workload])], key=_WORST_FIRST.index)
-        ranked = item.model_copy(update={"tone": worst})
+    for item in (*found.items, *empty):
+        of_problems = [tone for workload in item.workloads for tone in tones[workload]]
+        ranked = item.model_copy(update={"tone": min([item.tone, *of_problems], key=_WORST_FIRST.index)})
         if verdict := judged.get((item.namespace, item.name)):
-            ranked.verdict = verdict.words
-            ranked.tone = TONES[verdict.severity]
+            ranked.verdict, ranked.version, ranked.tone = verdict.words, verdict.version, TONES[verdict.severity]
             ranked.addresses = add_local_port(item.addresses, verdict.urls)
+            if verdict.severity == "healthy" and any(map(is_sick, of_problems)):  # they are newer than the verdict
+                ranked.verdict, ranked.tone = "Needs a look", min(of_problems, key=_WORST_FIRST.index)
         items.append(ranked)
     items.sort(key=lambda item: (not item.addresses, not is_sick(item.tone), item.namespace, item.name))
-    return found.model_copy(update={"items": items[:MOST_APPLICATIONS]})
+    return found.model_copy(update={"items": items[:MOST_APPLICATIONS], "total": found.total + len(empty)})

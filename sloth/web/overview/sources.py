@@ -39,7 +39,7 @@ from sloth.web.overview.watched import WatchedLists
 from sloth.web.server import Server
 
 # Seconds
-PROBE_AGE, URGENT_PROBE_AGE = 30.0, 10.0
+PROBE_AGE, URGENT_PROBE_AGE, OUTDATED_PROBE_AGE = 30.0, 10.0, 3.0
 INVENTORY_AGE = 3.0
 SURVEY_AGE = 15.0  # it costs a request for each kind
 QUICK = 2.0  # a page gets what there is by then
@@ -136,12 +136,16 @@ class Sources:
     def forget_acceptances(self) -> None:
         self.caches.answers.kept.pop((*self.key, "acceptances"), None)
 
-    async def peek_probe(self, *, urgent: bool = False, patience: float = 0) -> Answer[Probe] | None:
-        """The last probe, while the next may run. None if there is none for this caller."""
+    async def peek_probe(self, *, urgent: bool = False, is_outdated: bool = False) -> Answer[Probe] | None:
+        """The last probe, while the next may run. None if there is none for this caller.
+
+        An `urgent` probe is repeated sooner. If the caller has seen that it `is_outdated`, this waits briefly for the next.
+        """
         if not self.has_machines or not await self.may_probe():
             return None
-        age = URGENT_PROBE_AGE if urgent else PROBE_AGE
-        return await self.caches.probes[self.cluster.name].get(self._probe, age=age, patience=patience, urgent=urgent)
+        age = OUTDATED_PROBE_AGE if is_outdated else URGENT_PROBE_AGE if urgent else PROBE_AGE
+        cached = self.caches.probes[self.cluster.name]
+        return await cached.get(self._probe, age=age, patience=QUICK if is_outdated else 0, urgent=urgent or is_outdated)
 
     async def await_probe(self) -> Probe:
         """A recent probe. Raises SlothError, ManyErrors."""

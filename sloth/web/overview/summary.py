@@ -64,7 +64,7 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     below = None if found and namespace not in ("", EVERYWHERE) else await sources.peek_probe(urgent=outage)
     survey: Answer[Survey] = await sources.read_survey(namespace, found) if found else Answer()
     applications = (await sources.read_applications(found.namespace)).value if found else None
-    probed = below or await _peek_sites(sources, applications)
+    probed = below or await _peek_sites(sources, applications, found.namespace if found else namespace)
     problems, risks = _gather_concerns(found, survey, probed, outage=outage)
     acceptances = await sources.read_acceptances() if found else {}
     for concern in (*problems, *risks):
@@ -80,7 +80,8 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     )
     if outage and below and below.value and is_stopped(below.value):
         outage, sentence = False, f"{sources.cluster.name} is stopped."
-    applications = rank_applications(applications, problems, _list_verdicts(probed)) if applications else None
+    verdicts = [each for each in _list_verdicts(probed) if found and found.namespace in (EVERYWHERE, each.namespace)]
+    applications = rank_applications(applications, problems, verdicts) if applications else None
     problems, risks = problems[:MOST_CONCERNS], risks[:MOST_CONCERNS]
     for each in (*problems, *risks):
         _adapt_remedy(each, sources)
@@ -109,14 +110,16 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     )
 
 
-async def _peek_sites(sources: Sources, applications: Applications | None) -> Answer[Probe] | None:
-    """Return the last probe with only its findings about these applications. None if the spec has none of them."""
-    names = {item.name for item in applications.items if item.is_in_spec} if applications else set()
-    answer = await sources.peek_probe() if names else None
-    if not answer or not answer.value:
-        return answer
+async def _peek_sites(sources: Sources, applications: Applications | None, namespace: str) -> Answer[Probe] | None:
+    """Return the last probe with only its findings about the applications in this namespace. None if there are none."""
+    answer = await sources.peek_probe()
+    verdicts = [each for each in answer.value.applications if each.namespace == namespace] if answer and answer.value else []
+    names = {each.name for each in verdicts} | {
+        item.name for item in (applications.items if applications else ()) if item.is_in_spec
+    }
+    if not (answer and answer.value and names):
+        return answer if names else None
     findings = [check for check in answer.value.findings if check.area == AREA and check.subject in names]
-    verdicts = [verdict for verdict in answer.value.applications if verdict.name in names]
     return Answer(replace(answer.value, findings=findings, risks=[], applications=verdicts))
 
 

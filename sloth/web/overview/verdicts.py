@@ -6,18 +6,19 @@ from dataclasses import replace
 
 from sloth.health.applications.verdict import Verdict
 from sloth.web.overview.cache import Answer
-from sloth.web.overview.concern import TONES
 from sloth.web.overview.sources import Sources
 
-__all__ = ["TONES", "complete_hints", "read_verdicts"]
+__all__ = ["complete_hints", "read_verdicts"]
 
 
-async def read_verdicts(sources: Sources, *, patience: float = 0) -> Answer[dict[str, Verdict]] | None:
+async def read_verdicts(
+    sources: Sources, *, urgent: bool = False, is_outdated: bool = False
+) -> Answer[dict[str, Verdict]] | None:
     """Return the verdicts by name, or None if the caller may not get health or sloth has no state of this cluster.
 
-    The answer has neither a value nor an error during the first check, for which this waits up to `patience` seconds.
+    The answer has neither a value nor an error during the first check. The options are those of `Sources.peek_probe`.
     """
-    answer = await sources.peek_probe(patience=patience)
+    answer = await sources.peek_probe(urgent=urgent, is_outdated=is_outdated)
     if answer is None:
         return None
     if answer.value is None:

@@ -11,17 +11,16 @@ from sloth.fleet.plans.app_settings import SettingsChange, build_configure
 from sloth.fleet.plans.applications import mend_application
 from sloth.fleet.plans.part import refuse_change
 from sloth.fleet.scope import Scope
-from sloth.kube.wire import Object
 from sloth.model.change import RunOperation
 from sloth.web.buttons import ButtonPlan, plan_button
 from sloth.web.depends import CallerDep, ScopeDep, ServerDep
 from sloth.web.failures import Refusal
 from sloth.web.graphs.model import Graphs, Span
 from sloth.web.graphs.subjects import graph_application
-from sloth.web.objects.application import read_application
+from sloth.web.objects.application import describe_application
 from sloth.web.objects.settings import ApplicationSettings, read_settings
 from sloth.web.overview.sources import SourcesDep
-from sloth.web.routes.applications import SiteDep
+from sloth.web.routes.applications import ApplicationDep, SiteDep
 from sloth.web.runs import offers
 from sloth.web.runs.access import authorize, require_record
 from sloth.web.runs.simulated import read_demo_record
@@ -72,15 +71,16 @@ async def plan_application_settings(server: ServerDep, scope: ScopeDep, site: Si
     """Plan a change of variables and resources. Approving the plan edits the spec, so the change survives a deploy."""
     if not (change.variables or change.resources):
         raise refuse_change("the request has neither `variables` nor `resources`")
-    return await _plan(server, scope, site, build_configure(site["metadata"]["name"], change))
+    name, namespace = site["metadata"]["name"], site["metadata"]["namespace"]
+    return await _plan(server, scope, name, namespace, build_configure(name, change))
 
 
 @router.get("/data")
-async def get_application_data(server: ServerDep, caller: CallerDep, scope: ScopeDep, site: SiteDep) -> ApplicationData:
+async def get_application_data(server: ServerDep, caller: CallerDep, scope: ScopeDep, found: ApplicationDep) -> ApplicationData:
     """List the backups of the application's PVCs, and the times to which the database can be restored."""
     cluster, options = scope.cluster, server.clusters.options
     await authorize(server, caller, cluster.name, "list", "backups")
-    application = await read_application(scope.client, site)
+    application = await describe_application(scope.client, *found)
     claims = [*application.claims, *application.shared_claims]
     if server.demo and cluster.is_demo:
         record = await read_demo_record(server.clusters)
@@ -98,10 +98,10 @@ async def get_application_data(server: ServerDep, caller: CallerDep, scope: Scop
 
 
 @router.post("/restores")
-async def plan_application_restore(server: ServerDep, scope: ScopeDep, site: SiteDep, restore: Restore) -> ButtonPlan:
+async def plan_application_restore(server: ServerDep, scope: ScopeDep, found: ApplicationDep, restore: Restore) -> ButtonPlan:
     """Plan a restore with `sloth volumes restore`. To approve the plan, pass the application's name as `confirm`."""
-    operation = RunOperation(verb="app-restore", values={"name": site["metadata"]["name"], **restore.model_dump()})
-    return await _plan(server, scope, site, operation)
+    operation = RunOperation(verb="app-restore", values={"name": found.name, **restore.model_dump()})
+    return await _plan(server, scope, found.name, found.namespace, operation)
 
 
 def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> ApplicationBackup:
@@ -112,8 +112,7 @@ def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> Applicat
     return ApplicationBackup(name=backup.name, taken=backup.taken, claims=good, problem=problem, superseded=backup.superseded)
 
 
-async def _plan(server: Server, scope: Scope, site: Object, operation: RunOperation) -> ButtonPlan:
-    name, namespace = site["metadata"]["name"], site["metadata"]["namespace"]
+async def _plan(server: Server, scope: Scope, name: str, namespace: str, operation: RunOperation) -> ButtonPlan:
     if server.demo:
         raise Refusal(409, "web/no-record", "the demo does not simulate this", hint="try an upgrade or a backup")
     mend = await mend_application(scope, operation, namespace)

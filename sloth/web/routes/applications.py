@@ -4,22 +4,25 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 from fastapi import APIRouter, Depends, Path
 
-from sloth.catalogue.render import LABEL
 from sloth.errors import flat
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.health.applications.verdict import Verdict
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.web.depends import Page, PagingDep, ScopeDep, ServerDep
+from sloth.kube.workloads.verdict import is_sick
+from sloth.web.depends import Page, PagingDep, ScopeDep
 from sloth.web.failures import Refusal
 from sloth.web.objects.application import (
+    ObjectsByKind,
     RunningApplication,
     WholeApplication,
     describe_application,
+    find_site,
     list_readable,
+    name_applications,
     read_application,
     read_objects,
 )
@@ -31,59 +34,98 @@ from sloth.web.reach import list_own_namespaces
 router = APIRouter(prefix="/clusters/{cluster}/applications", tags=["applications"])
 
 
-async def list_sites(server: ServerDep, scope: ScopeDep) -> list[Object]:
-    """List the main Deployment of each application that the caller may see. Raises SlothError."""
-    found = await list_readable(scope.client, "deployments.apps", scope.namespace or EVERYWHERE)
-    if found is None:
-        namespaces = [scope.namespace] if scope.namespace else await list_own_namespaces(server.clusters, scope)
-        lists = await asyncio.gather(*(list_readable(scope.client, "deployments.apps", each) for each in namespaces))
-        found = [item for items in lists for item in items or ()]
-    return [item for item in found if (member := find_app_part(item)) and member.role == "web"]
+class Found(NamedTuple):
+    """An application that the caller may see, and the objects of its namespace."""
+
+    name: str
+    namespace: str
+    objects: ObjectsByKind
 
 
-SitesDep = Annotated[list[Object], Depends(list_sites)]
+async def find_applications(sources: SourcesDep, scope: ScopeDep) -> list[Found]:
+    """List the applications that have a workload or a verdict, where the caller may list Deployments. Raises SlothError."""
+    answer = await read_verdicts(sources)
+    judged = {(each.name, each.namespace) for each in answer.value.values()} if answer and answer.value else set()
+    place = scope.namespace or EVERYWHERE
+    if scope.namespace or await scope.client.may("list", "*", EVERYWHERE):  # one request for each kind is enough
+        places = [place]
+    elif (sites := await list_readable(scope.client, "deployments.apps", place)) is not None:
+        places = sorted({site["metadata"]["namespace"] for site in sites} | {namespace for _, namespace in judged})
+    else:
+        places = await list_own_namespaces(sources.server.clusters, scope)
+    lists = await asyncio.gather(*(read_objects(scope.client, each) for each in places))
+    found = [
+        Found(name, namespace, objects)
+        for place, objects in zip(places, lists, strict=True)
+        if objects["deployments.apps"] is not None
+        for name, namespace in name_applications(objects) | judged
+        if place in (namespace, EVERYWHERE)
+    ]
+    return sorted(found, key=lambda each: (each.name, each.namespace))
 
 
-async def find_site(sites: SitesDep, name: Annotated[str, Path(max_length=253)]) -> Object:
-    """Return the main Deployment of the application with this name. Raises Refusal."""
-    named = [item for item in sites if item["metadata"]["labels"][LABEL] == name]
+ApplicationsDep = Annotated[list[Found], Depends(find_applications)]
+
+
+async def find_application(applications: ApplicationsDep, name: Annotated[str, Path(max_length=253)]) -> Found:
+    """Return the application with this name. Raises Refusal."""
+    named = [each for each in applications if each.name == name]
     if not named:
         summary = f"application {name} not found in the namespaces that you may read"
         raise Refusal(404, "kube/not-found", summary, hint="sloth app")
     if len(named) > 1:
-        namespaces = ", ".join(item["metadata"]["namespace"] for item in named)
+        namespaces = ", ".join(each.namespace for each in named)
         raise Refusal(422, "web/invalid-request", f"{name} exists in several namespaces: {namespaces}", hint="add `namespace`")
     return named[0]
 
 
-SiteDep = Annotated[Object, Depends(find_site)]
+ApplicationDep = Annotated[Found, Depends(find_application)]
+
+
+async def require_site(found: ApplicationDep) -> Object:
+    """Return the main Deployment of the application. Raises Refusal."""
+    if site := find_site(*found):
+        return site
+    raise Refusal(404, "kube/not-found", f"the Deployment of {found.name} was deleted", hint="sloth addons apply")
+
+
+SiteDep = Annotated[Object, Depends(require_site)]
 
 
 @router.get("")
-async def list_applications(sources: SourcesDep, scope: ScopeDep, sites: SitesDep, paging: PagingDep) -> Page[RunningApplication]:
+async def list_applications(
+    sources: SourcesDep, scope: ScopeDep, found: ApplicationsDep, paging: PagingDep
+) -> Page[RunningApplication]:
     """List the spec's applications in the namespaces where you may list Deployments."""
-    namespaces = sorted({site["metadata"]["namespace"] for site in sites})
-    if len(namespaces) > 1 and await scope.client.may("list", "*", EVERYWHERE):  # one request for each kind is enough
-        objects = dict.fromkeys(namespaces, await read_objects(scope.client, EVERYWHERE))
-    else:
-        lists = await asyncio.gather(*(read_objects(scope.client, each) for each in namespaces))
-        objects = dict(zip(namespaces, lists, strict=True))
-    found = [describe_application(site, objects[site["metadata"]["namespace"]]) for site in sites]
-    await _add_verdicts(sources, found)
-    return paging.cut(sorted(found, key=lambda each: each.name))
+    described = await asyncio.gather(*(describe_application(scope.client, *each) for each in found))
+    await _add_verdicts(sources, described)
+    return paging.cut(described)
 
 
 @router.get("/{name}")
-async def get_application(sources: SourcesDep, scope: ScopeDep, site: SiteDep) -> WholeApplication:
+async def get_application(sources: SourcesDep, scope: ScopeDep, found: ApplicationDep) -> WholeApplication:
     """Return an application's health, addresses, workloads, versions and PVCs."""
-    application = await read_application(scope.client, site)
+    application = await read_application(scope.client, *found)
     await _add_verdicts(sources, [application])
     return application
 
 
+def _is_outdated(verdict: Verdict, application: RunningApplication) -> bool:
+    """Return whether a part has changed since the health check."""
+    if not verdict.processes and verdict.severity == "unknown":
+        return False
+    then = {(each.about.name, each.state, each.image) for each in verdict.processes}
+    now = {(each.name, each.state, each.image) for each in application.parts}
+    return not now <= then or (now != then and not set(application.unread) - {"versions"})
+
+
 async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplication]) -> None:
     """Give each application the verdict of the cluster's health check, or the reason why there is no verdict."""
-    answer = await read_verdicts(sources)
+    answer = await read_verdicts(sources, urgent=any(is_sick(part.tone) for each in applications for part in each.parts))
+    verdicts = (answer.value if answer else None) or {}
+    judged = [(verdicts[each.name], each) for each in applications if each.name in verdicts]
+    if any(verdict.namespace == each.namespace and _is_outdated(verdict, each) for verdict, each in judged):
+        answer = await read_verdicts(sources, is_outdated=True)
     for application in applications:
         if answer is None:
             lacks_state = "this server does not have the cluster's state"
@@ -92,6 +134,7 @@ async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplicat
             application.no_verdict = flat([answer.error])[0].summary if answer.error else ""
         elif (verdict := answer.value.get(application.name)) and verdict.namespace == application.namespace:
             application.verdict = verdict
+            application.version = application.version or verdict.version
             if verdict.urls:  # only the health check knows the port of a cluster that runs on this computer
                 application.addresses = [Address(text=url.removeprefix("https://"), url=url) for url in verdict.urls]
         else:

@@ -21,7 +21,7 @@ from sloth.kube.describing.sections import add_facts
 from sloth.kube.describing.text import Block, Text
 from sloth.kube.wire import Object
 from sloth.web.depends import Page, PagingDep
-from sloth.web.objects.application import WholeApplication, read_application
+from sloth.web.objects.application import WholeApplication, read_application_of
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.objects.events import list_events
 from sloth.web.objects.family import Family, find_family
@@ -68,7 +68,7 @@ async def get_object_totals(target: TargetDep) -> Totals:
 @router.get("/application")
 async def get_object_application(target: TargetDep) -> WholeApplication:
     """Return the application to which this site, worker or job belongs, with addresses, workloads, versions and PVCs."""
-    return await read_application(target.client, await target.read())
+    return await read_application_of(target.client, await target.read())
 
 
 @router.get("/events")

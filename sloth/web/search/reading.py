@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from sloth.fleet.allowed import METADATA, find_own_namespaces
+from sloth.fleet.allowed import find_own_namespaces
 from sloth.kube import EVERYWHERE, AsyncClient, Resource
 from sloth.kube.api import EVERY
 from sloth.kube.tasks import together
-from sloth.kube.wire import Request, loads, ok
+from sloth.kube.wire import METADATA, Request, loads, ok
 from sloth.kube.workloads.rights import Right
 from sloth.web import watching
 from sloth.web.failures import Refusal

@@ -6,10 +6,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.coverage import parse_claims
+from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError
-from sloth.health.applications.parts import PartObserver
+from sloth.health.addons import list_observed
+from sloth.health.applications.observer import ApplicationObserver
 from sloth.kube import threads
 from sloth.model.copies import COPY_OF
+from sloth.model.record import Record
+from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.updates import Updates
 from sloth.phases.copies import wait_before_drain
 from sloth.phases.local_volumes import list_volumes
@@ -292,9 +296,14 @@ def test_a_new_copy_that_is_still_empty_is_not_lost(copies, sloth):
 
 
 def report_replicas(copies):
-    meta = {"namespace": "default", "name": "db", "labels": {COPY_OF: "db"}}
-    server = {"kind": "StatefulSet", "metadata": meta, "spec": {"selector": {}}}
-    return [(each.code, each.hint) for each in PartObserver(copies.client, 0).find_faults("shop", server, reads_logs=False)]
+    """Return the findings about the database, as a standalone entry of the spec."""
+    meta = {"namespace": "default", "name": "db", "labels": {COPY_OF: "db", LABEL: "db"}}
+    template = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "postgres", "image": "postgres"}]}}
+    spec = {"selector": {"matchLabels": {"app": "db"}}, "template": template}
+    copies.client.apply({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": meta, "spec": spec}, force=True)
+    entry = AddonSpec(name="db", use="postgres", namespace="default", values={"replicas": 3})
+    observed = list_observed(ClusterSpec(name="", addons=(entry,)), Record(cluster="", addons={"db": "18"}))
+    return [(each.code, each.hint) for each in ApplicationObserver(copies.client, {}).observe(observed)["db"].faults]
 
 
 def test_a_ready_replica_that_does_not_stream_is_reported_and_is_no_copy(copies, sloth):

@@ -116,7 +116,7 @@ def roll_back_image(app):
 
 def observe(app):
     """Return the image that sloth reports, and whether it reports an unfinished deploy."""
-    seen = ApplicationObserver(app.client, {}, 0).observe([app.name])[app.name]
+    seen = ApplicationObserver(app.client, {}, 0).observe({app.name: app.name})[app.name]
     return seen.image, "deploy-unfinished" in [each.code for each in check_last_deploy(app.name, Record(cluster=""), 0, seen)]
 
 
@@ -254,7 +254,7 @@ def test_complete_deploy_succeeds_although_its_last_notes_are_refused(app, is_up
 def test_failure_is_reported_after_a_deploy_from_a_fast_clock(app, is_up):
     def list_findings():
         now = int(app.client.transport.read_clock())
-        seen = ApplicationObserver(app.client, {}, now).observe([app.name])[app.name]
+        seen = ApplicationObserver(app.client, {}, now).observe({app.name: app.name})[app.name]
         return [each.code for each in check_last_deploy(app.name, app.world.state.load(), now + 10**6, seen)]
 
     deploy_image(app, "shop:2")

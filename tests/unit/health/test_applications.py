@@ -145,7 +145,8 @@ def test_a_deleted_ingress_is_missed():
         [{"group": "networking.k8s.io", "version": "v1", "kind": "Ingress", "namespace": "shop", "name": "shop"}]
     )
     listed = f"{set_name('shop')}\t{members}\n"
-    assert [each.code for each in addons(view_with(observe(), more=listed))] == ["ok"]
+    present = replace(observe(), objects=[Part("Ingress", "shop", "shop")])
+    assert [each.code for each in addons(view_with(present, more=listed))] == ["ok"]
     assert [each.summary for each in addons(view_with(Observation(), more=listed))] == ["Ingress shop does not exist"]
 
 

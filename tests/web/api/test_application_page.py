@@ -56,6 +56,18 @@ def test_list_and_page_agree_and_follow_the_cluster(demo, client, hurry, monkeyp
     assert fault["about"]["name"] == "store-mail"
 
 
+def test_a_changed_part_renews_the_verdict_and_a_deleted_site_keeps_its_data(demo, client, monkeypatch):
+    for name in ("PROBE_AGE", "URGENT_PROBE_AGE"):
+        monkeypatch.setattr(sources, name, 10**6)
+    before = await_verdict(demo, "Responds with 200")["verdict"]["at"]
+    client.delete("deployments", "store", "store")
+    page = wait_for(lambda: (found := demo.http.get(STORE).json())["verdict"]["severity"] == "critical" and found)
+    assert page["verdict"]["at"] > before
+    assert [part["process"] for part in page["parts"]] == ["mail", "invoices", "db"]
+    assert demo.http.get(f"{STORE}/data").json()["backups"]
+    assert code_of(demo.http.get(f"{STORE}/settings")) == (404, "kube/not-found")
+
+
 def test_copy_in_another_namespace_does_not_get_the_verdict(demo, client):
     await_verdict(demo, "Responds with 200")
     site = client.get("deployments", "store", "store")

@@ -185,6 +185,17 @@ def test_next_step_of_each_finding_is_a_link(demo, demo_kube, page):
     expect(page.get_by_role("heading", level=1)).to_have_text("store-mail")
 
 
+def test_application_without_its_site_is_red_and_keeps_its_data(demo, demo_kube, page):
+    with Client(demo_kube.connection) as client:
+        client.delete("deployments", "store", "store")
+    page.goto(demo.entry("/clusters/demo/applications/store"))
+    expect(page.get_by_role("region", name="Findings")).to_contain_text("responds with 503")
+    expect(page.get_by_role("main")).to_contain_text(re.compile("checked .* ago"))
+    check_screen(page, "application-without-site")
+    open_tab(page, "Data")
+    expect(page.get_by_role("region", name="Backups")).to_contain_text("store-db")
+
+
 def test_kinds_are_one_group_that_opens_for_its_pages(demo, page):
     page.goto(demo.entry("/clusters/demo/applications"))
     menu = page.get_by_role("navigation", name="Main")

@@ -15,10 +15,10 @@ await loadStyle("styles/overview.css")
 /** @type {Record<string, string>} */
 const ROLES = { web: "Site", worker: "Worker", job: "Job", database: "Database" }
 
-/** Without a verdict, the user still gets the diagnosis that their own rights allow. @param {import("./view.js").View} view */
+/** Without a fault in the verdict, the user gets the diagnosis that their own rights allow.
+ * @param {import("./view.js").View} view */
 function Findings({ cluster, application: { verdict, no_verdict: reason }, subject, causes }) {
-  if (!verdict) return reason && html`<${Causes} subject=${subject} causes=${causes} />`
-  if (!verdict.faults.length) return null
+  if (!verdict?.faults.length) return subject && (verdict || reason) && html`<${Causes} subject=${subject} causes=${causes} />`
   return html`<section class="card problems ${verdict.severity === "critical" ? "bad" : "warning"}" aria-label="Findings">
     <${Faults} cluster=${cluster.id} verdict=${verdict} />
   </section>`
@@ -38,7 +38,7 @@ export function Overview(view) {
     <td data-title="Image"><code>${part.image}</code></td>
   </tr>`
   return html`<${Findings} ...${view} />
-    <${Graphs} ...${view} />
+    ${view.subject && html`<${Graphs} ...${view} />`}
     <section class="card" aria-label="Parts">
       <h2>Parts</h2>
       <table class="stacked">

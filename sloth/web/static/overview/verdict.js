@@ -13,6 +13,10 @@ const RESOURCES = {
   StatefulSet: "statefulsets.apps",
   CronJob: "cronjobs.batch",
   Ingress: "ingresses.networking.k8s.io",
+  Service: "services",
+  PersistentVolumeClaim: "persistentvolumeclaims",
+  Secret: "secrets",
+  ConfigMap: "configmaps",
 }
 
 /** @param {{verdict: {severity: string, words: string}}} props */

@@ -7,7 +7,7 @@ import { Variables } from "../applications/variables.js"
 import { Versions } from "../applications/versions.js"
 import { capitalize } from "../changes/plan.js"
 import { path, useApi } from "../lib/api.js"
-import { Failed, Header, Loading, loadStyle, markCode, Tabs } from "../lib/parts.js"
+import { Ago, Failed, Header, Loading, loadStyle, markCode, Tabs } from "../lib/parts.js"
 import { READ_ONLY } from "../lib/rights.js"
 import { applicationLink, setQuery } from "../lib/router.js"
 import { useObject } from "../objects/follow.js"
@@ -40,27 +40,35 @@ function Facts({ cluster, application }) {
   </dl>`
 }
 
-/** @param {Omit<View, "subject" | "causes" | "mayChange"> & {children: unknown}} props */
-function Followed({ children, ...props }) {
-  const { cluster, application, query } = props
-  const { name, namespace } = application
-  const { subject, summary, feed } = useObject(cluster.id, "deployments.apps", name, namespace)
-  const failed = html`<${Failed} failure=${feed.failure} retry=${feed.retry} />`
-  if (!subject) return html`<${Header} title=${name} />${feed.failure ? failed : html`<${Loading} />`}`
-  const view = { ...props, subject, causes: summary.causes, mayChange: subject.actions.includes("edit") && !READ_ONLY }
-  const [tab, Tab] = Object.entries(TABS).find(([title]) => title.toLowerCase() === query.tab) ?? ["Overview", TABS.Overview]
+/** @param {View & {children: unknown}} props */
+function Page({ children, ...view }) {
+  const { cluster, application, query, subject } = view
+  const { name, namespace, verdict } = application
+  const tabs = subject ? TABS : { Overview, Data }
+  const [tab, Tab] = Object.entries(tabs).find(([title]) => title.toLowerCase() === query.tab) ?? ["Overview", TABS.Overview]
   /** @param {string} title */
   const link = (title) => applicationLink(cluster.id, name, namespace, title === "Overview" ? "" : title.toLowerCase())
   const about = html`<a href=${path`/clusters/${cluster.id}/applications`}>Application</a> in ${namespace} on <span class="cluster-name">${cluster.name}</span>`
-  return html`<${Header} title=${name} about=${about}>${view.mayChange && html`<${Actions} ...${view} />`}<//>
-    ${children}${failed}
+  return html`<${Header} title=${name} about=${about}>${subject && view.mayChange && html`<${Actions} ...${view} />`}<//>
+    ${children}
     <div class="actions object-state">
       <p role="status">${drawVerdict(application)}</p>
+      ${verdict && html`<span class="soft">checked <${Ago} time=${new Date(verdict.at * 1000).toISOString()} /></span>`}
       ${application.no_verdict && html`<span class="soft">${markCode(capitalize(application.no_verdict))}.</span>`}
     </div>
     <${Facts} ...${view} />
-    <${Tabs} label="Views of the application" current=${tab} tabs=${Object.keys(TABS).map((title) => ({ name: title, href: link(title) }))} />
+    <${Tabs} label="Views of the application" current=${tab} tabs=${Object.keys(tabs).map((title) => ({ name: title, href: link(title) }))} />
     <${Tab} ...${view} />`
+}
+
+/** @param {Omit<View, "subject" | "causes" | "mayChange"> & {children: unknown}} props */
+function Followed({ children, ...props }) {
+  const { name, namespace } = props.application
+  const { subject, summary, feed } = useObject(props.cluster.id, "deployments.apps", name, namespace)
+  const failed = html`<${Failed} failure=${feed.failure} retry=${feed.retry} />`
+  if (!subject) return html`<${Header} title=${name} />${feed.failure ? failed : html`<${Loading} />`}`
+  const mayChange = subject.actions.includes("edit") && !READ_ONLY
+  return html`<${Page} ...${{ ...props, subject, causes: summary.causes, mayChange }}>${children}${failed}<//>`
 }
 
 /** @param {import("../pages.js").PageProps} props */
@@ -69,5 +77,8 @@ export default function ApplicationPage({ me, cluster, params: { name }, query }
   const { data: application, failure, reload } = useApi(address, { query: { namespace: query.namespace }, every: 5 })
   const failed = html`<${Failed} failure=${failure} retry=${reload} />`
   if (!application) return html`<${Header} title=${name} />${failure ? failed : html`<${Loading} />`}`
-  return html`<${Followed} ...${{ me, cluster, application, address, query, reload }}>${failed}<//>`
+  const props = { me, cluster, application, address, query, reload }
+  if (application.parts.some((/** @type {any} */ { role }) => role === "web")) return html`<${Followed} ...${props}>${failed}<//>`
+  // Without the Deployment, only the server can tell whether the user may change the application.
+  return html`<${Page} ...${props} causes=${[]} mayChange=${!READ_ONLY}>${failed}<//>`
 }

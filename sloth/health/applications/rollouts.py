@@ -1,0 +1,69 @@
+"""Finds the version that a site serves, and the new pods of a workload that fail while its old pods keep running."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from sloth.applications.journal import Journal
+from sloth.applications.pods import get_container
+from sloth.catalogue.folder import name_image_version
+from sloth.health.applications.rule import ROLLOUT_FAILING, report_part
+from sloth.kube.kstatus import conditions, health
+from sloth.kube.wire import Object
+from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.problems import is_problem
+from sloth.kube.workloads.verdict import ENDED, count_pods, read_state
+from sloth.kube.workloads.view import part
+from sloth.model.finding import Finding, Part
+from sloth.model.severity import Severity
+
+
+def select_live_pods(workload: Object, pods: Sequence[Object]) -> list[Object]:
+    """Return the pods of a workload that have neither ended nor been deleted. `pods` are of its namespace."""
+    own = [pod for pod in pods if selects(workload["spec"]["selector"], dict(part(pod["metadata"], "labels")))]
+    return [pod for pod in own if "deletionTimestamp" not in pod["metadata"] and part(pod, "status").get("phase") not in ENDED]
+
+
+def is_switching(site: Object, journal: Journal) -> bool:
+    """Return whether the site's Deployment may name an image that does not serve."""
+    return bool(journal.unfinished) or health(site).word != "Current"
+
+
+def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -> str:
+    """Return the image that the site serves. `pods` are needed only while it is switching."""
+    wanted: str = get_container(site)["image"]
+    if not is_switching(site, journal):
+        return wanted
+    images = _list_ready_images(select_live_pods(site, pods))
+    last_good = journal.deploys[-1].get("image", wanted) if journal.unfinished and journal.deploys else wanted
+    return next((image for image in images if image != wanted), wanted if images else last_good)
+
+
+def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
+    """Yield a finding if the Deployment cannot replace its pods. `pods` are its live pods."""
+    image = get_container(deployment)["image"]
+    states = [(pod, read_state(pod, now)) for pod in pods if _get_image(pod) == image]
+    failures = [state for pod, state in states if is_problem(pod, state, now)]
+    if (own := read_state(deployment)).code in ("rollout-failed", "pods-refused"):
+        failures.append(own)
+    if not failures:
+        return
+    why, (ready, wanted) = failures[0].summary or failures[0].words, count_pods(deployment)
+    if older := [each for each in _list_ready_images(pods) if each != image]:
+        version = name_image_version(image)
+        summary = (
+            f"version {version} of Deployment {about.name} fails ({why}), so version {name_image_version(older[0])} still runs"
+        )
+        yield report_part(Severity.WARNING, name, about, summary, f"fails in version {version}", code=ROLLOUT_FAILING)
+    elif ready >= wanted and failures[0].code != "crash":  # the rules for restarts and for ready pods report the rest
+        summary = f"the new pods of Deployment {about.name} do not start ({why})"
+        yield report_part(Severity.WARNING, name, about, summary, "cannot start new pods", code=ROLLOUT_FAILING)
+
+
+def _list_ready_images(pods: Sequence[Object]) -> list[str]:
+    return [_get_image(pod) for pod in pods if conditions(pod).get("Ready", {}).get("status") == "True"]
+
+
+def _get_image(pod: Object) -> str:
+    return str(get_container({"spec": {"template": pod}})["image"])
