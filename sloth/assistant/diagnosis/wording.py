@@ -149,7 +149,7 @@ def _write_applications(data: Row) -> str:
     """Write the verdict of a single application, or of those among several that are not healthy."""
     rows = data["applications"]
     shown = [row for row in rows if len(rows) == 1 or row["severity"] != "healthy"]
-    return "\n".join(f"Application {row['name']} ({row['severity']}, version {row['version']}): {row['words']}." for row in shown)
+    return "\n".join(f"Application {row['name']} ({row['severity']}): {row['words']}. Version {row['version']}." for row in shown)
 
 
 def write_frequent_line(facts: Row, subject: str) -> str:
