@@ -38,7 +38,7 @@ def fill_mirror(
     mirror.publish(release_files.fetch(map(_choose_file, needs)))
     builder = GoBuilder(store, _SOURCES, lambda _event: None)
     for wanted in (*map(registry.distribution("kubeadm").needs, versions), needs):
-        mirror.publish(builder.build([need for need in wanted if need.source]))
+        mirror.publish(builder.build([need for need in wanted if need.source or (need.packages and need.name not in IMAGES)]))
     for variant in (Variant(need=need, origin="upstream") for need in needs if need.name in IMAGES):
         with store.scratch() as scratch:
             blob = store.adopt(IMAGES[variant.need.name](variant.version).write(variant.ref, scratch))
