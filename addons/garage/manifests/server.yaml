@@ -14,6 +14,7 @@ spec:
       labels: {app: garage, sloth.dev/copy-of: garage}
     spec:
       automountServiceAccountToken: false
+      shareProcessNamespace: true  # Garage would not reap the process that each `timeout` in start.sh leaves behind
       enableServiceLinks: false
       priorityClassName: system-cluster-critical
       affinity:

@@ -224,6 +224,7 @@ spec:
         sloth.dev/config: 7013dd8082139d2f
     spec:
       automountServiceAccountToken: false
+      shareProcessNamespace: true
       enableServiceLinks: false
       priorityClassName: system-cluster-critical
       affinity:
