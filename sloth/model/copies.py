@@ -30,6 +30,7 @@ class Group:
     wanted: int
     copies: Collection[str]
     ready: Mapping[str, str]  # the node of each copy whose pod and node are Ready, except replicas that do not stream
+    running: Collection[str] = ()  # the copies whose pod runs on a Ready node, although it may lack a quorum
     in_use: Collection[str] = ()  # PVCs that may be empty without a loss, because they are new or their pod is Ready
     primary: str = ""  # of a database
     next_primary: str = ""  # differs from `primary` during a switchover or failover
@@ -54,9 +55,9 @@ class Group:
         return "partial" if others else ""
 
     def find_survivor(self, lost: Collection[str]) -> str:
-        """Return the only copy that is left, if it is Ready but may lack writes that the lost copies had; else ""."""
+        """Return the only copy that is left, if it runs but may lack writes that the lost copies had; else ""."""
         left = [name for name in self.copies if name not in lost]
-        is_alone = len(left) == 1 and left[0] in self.ready
+        is_alone = len(left) == 1 and left[0] in (self.ready if self.primary else self.running)
         return left[0] if is_alone and lost and left[0] != self.primary else ""
 
     def __str__(self) -> str:

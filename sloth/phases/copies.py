@@ -49,9 +49,11 @@ def _read_group(client: Client, namespace: str, name: str, claims: Sequence[Obje
     all_pods = client.list("pods", namespace, labels=f"{COPY_OF}={name}")
     pods = [pod for pod in all_pods if _is_ready(pod, nodes)]
     ready = {claim: pod["spec"]["nodeName"] for pod in pods for claim in claims_of(pod) & lasting}
-    started = {claim for pod in all_pods if pod.get("status", {}).get("phase") == "Running" for claim in claims_of(pod)}
+    started_pods = [pod for pod in all_pods if pod.get("status", {}).get("phase") == "Running"]
+    started = {claim for pod in started_pods for claim in claims_of(pod)}
+    running = {claim for pod in started_pods if pod["spec"].get("nodeName") in nodes for claim in claims_of(pod) & lasting}
     in_use = {key_of(claim) for claim in claims if _is_new(claim)} - started | {claim for pod in pods for claim in claims_of(pod)}
-    group = Group(name=f"{namespace}/{name}", wanted=0, copies=copies, ready=ready, in_use=in_use, spool=spool)
+    group = Group(name=f"{namespace}/{name}", wanted=0, copies=copies, ready=ready, running=running, in_use=in_use, spool=spool)
     if not spool and not any(INSTANCE_OF in _read_labels(claim) for claim in claims):
         owners = [each["spec"] for each in client.each("statefulsets", namespace)]
         return replace(group, wanted=sum(x["replicas"] for x in owners if _read_labels(x["template"]).get(COPY_OF) == name))
@@ -192,13 +194,24 @@ def _delete_copy(volume: Volume, claim: Object, client: Client, *, has_disk: boo
         client.delete("persistentvolumes", volume.name)
 
 
-def promote_survivor(name: str, lost: Sequence[Volume], client: Client, say: Say) -> bool:
-    """Make the last copy of a database its primary, as `kubectl cnpg promote` does. Raises KubernetesError, ApiError."""
-    namespace, _, database = name.partition("/")
-    claims = [volume.claim for volume in lost if find_bound_claim(client, volume)]
-    survivor = next((group.find_survivor(claims) for group in read_groups(client) if group.name == name), "")
-    if not survivor:
+def keep_survivor(name: str, lost: Sequence[Volume], client: Client, say: Say) -> bool:
+    """Continue with the last copy of a database or an object store. Raises KubernetesError, ApiError."""
+    bound = [(volume, claim) for volume in lost if (claim := find_bound_claim(client, volume))]
+    group = next((each for each in read_groups(client) if each.name == name), None)
+    survivor = group.find_survivor([volume.claim for volume, _ in bound]) if group else ""
+    if not (group and survivor):
         return False
+    if group.primary:
+        _promote(name, survivor, client, say)
+    else:  # the survivor has no quorum until the other pods run again, and they then copy its objects
+        for volume, claim in bound:
+            _delete_copy(volume, dict(claim), client, has_disk=False)
+    return True
+
+
+def _promote(name: str, survivor: str, client: Client, say: Say) -> None:
+    """Make this copy of a database its primary, as `kubectl cnpg promote` does."""
+    namespace, _, database = name.partition("/")
     status = {
         "targetPrimary": survivor.partition("/")[2],
         "targetPrimaryTimestamp": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"),
@@ -209,4 +222,3 @@ def promote_survivor(name: str, lost: Sequence[Volume], client: Client, say: Say
     if _await_groups(client, lambda group: group.name == name and group.primary != survivor, stretched(_FAILOVER_SECONDS), say):
         hint = f"sloth kube logs {status['targetPrimary']} --namespace {namespace}"
         raise KubernetesError("volumes/rebuilding", f"{survivor} has not become the primary of {name}", hint=hint)
-    return True

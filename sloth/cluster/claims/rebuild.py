@@ -13,7 +13,7 @@ from sloth.model.copies import Group
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.volume import Volume
-from sloth.phases.copies import drop_copies, promote_survivor, read_groups, wait_for_rebuild
+from sloth.phases.copies import drop_copies, keep_survivor, read_groups, wait_for_rebuild
 from sloth.phases.looks import connect_phases
 from sloth.phases.server import api_order
 from sloth.phases.volume_views import ViewVolumes
@@ -26,7 +26,7 @@ _REBUILD_SECONDS = 600.0
 
 @dataclass(frozen=True)
 class Damage:
-    """The volumes of one group whose data is gone, although another copy is Ready."""
+    """The volumes of one group whose data is gone, although another copy is left."""
 
     group: Group
     lost: Sequence[Volume]
@@ -34,9 +34,9 @@ class Damage:
 
     @property
     def survivor(self) -> str:
-        """The copy that can become the primary only with the user's consent, or ""."""
+        """The copy from which the others can be rebuilt only with the user's consent, or ""."""
         lost = [volume.claim for volume in self.lost if volume.claim != self.group.spool]
-        return self.group.find_survivor(lost) if self.group.primary and not self.is_stale else ""
+        return "" if self.is_stale else self.group.find_survivor(lost)
 
     def __str__(self) -> str:
         if self.is_stale:
@@ -85,9 +85,10 @@ class _Rebuild:
         for damage in self.damages:
             name = damage.group.name
             if damage.survivor:
-                yield Say(text=f"{damage}, and becomes the primary", warning=True)
-                promote = partial(promote_survivor, name, damage.lost)
-                yield api_order(f"promote {damage.survivor}", None, cluster, promote, awaits=True)
+                outcome = "becomes the primary" if damage.group.primary else "refills the others"
+                yield Say(text=f"{damage}, and {outcome}", warning=True)
+                keep = partial(keep_survivor, name, damage.lost)
+                yield api_order(f"continue with {damage.survivor}", None, cluster, keep, awaits=True)
             drop = partial(drop_copies, damage.lost, have_disks=damage.is_stale)
             yield api_order(f"delete the lost copies of {name}", None, cluster, drop, awaits=True)
         names = {*self.begun, *(damage.group.name for damage in self.damages)}

@@ -72,7 +72,7 @@ def recover_cluster(
     with _open(options, _RECOVER if dry_run else repair, lock=not dry_run) as context:
         found = _diagnosis(context, to_replace)
         found += _list_unfinished(context, found, to_replace)
-        copies = LostCopies.find(context, found, may_promote=lose_volumes)
+        copies = LostCopies.find(context, found, may_lose_writes=lose_volumes)
         found += copies.problems
         plan = [problem for problem in found if _doable(problem, to_replace)]
         if not found:  # an interrupted run may have left claims without their copies
@@ -88,7 +88,7 @@ def recover_cluster(
         copies.repair(context)
         result = _cure(context, plan, to_replace, lose_volumes=lose_volumes)
         left = [each for each in _diagnosis(context) if each.kind != "api-down"]  # after a repair it may still be starting
-        left += LostCopies.find(context, left, may_promote=False).problems
+        left += LostCopies.find(context, left, may_lose_writes=False).problems
         if left:
             raise _by_hand(context, left)
         return _describe_success(context, found, result or restore_lost(context, []))

@@ -13,17 +13,17 @@ from sloth.runtime.context import RunContext
 
 @dataclass(frozen=True)
 class LostCopies:
-    """The groups that have lost copies. `may_promote` is the user's consent to go on with a single survivor."""
+    """The groups that have lost copies. `may_lose_writes` is the user's consent to go on with a single survivor."""
 
     damages: Sequence[Damage]
-    may_promote: bool
+    may_lose_writes: bool
 
     @classmethod
-    def find(cls, context: RunContext, others: Sequence[Problem], *, may_promote: bool) -> LostCopies:
+    def find(cls, context: RunContext, others: Sequence[Problem], *, may_lose_writes: bool) -> LostCopies:
         """Look for lost copies, unless the `others` show that the API is down."""
         has_api = not any(problem.kind == "quorum-lost" for problem in others)
         is_worth_asking = has_api and may_have_copies(context.record.addons)
-        return cls(find_damage(context, with_stale=True) if is_worth_asking else (), may_promote)
+        return cls(find_damage(context, with_stale=True) if is_worth_asking else (), may_lose_writes)
 
     @property
     def problems(self) -> list[Problem]:
@@ -44,4 +44,4 @@ class LostCopies:
             rebuild_copies(context, allowed)
 
     def _is_allowed(self, damage: Damage) -> bool:
-        return self.may_promote or not damage.survivor
+        return self.may_lose_writes or not damage.survivor

@@ -69,7 +69,7 @@ def fail(copies, *pods):
 def lose_disk(copies, *claims):
     for claim in claims:
         shutil.rmtree(copies.folder / claim)
-        fail(copies, "db-0" if claim == "db" else claim)
+        fail(copies, "db-0" if claim == "db" else claim.removeprefix("data-"))
 
 
 def act_as_operator(copies, monkeypatch, action):
@@ -280,6 +280,19 @@ def test_a_surviving_replica_is_promoted_only_with_consent(copies, envelope, mon
     code, document = envelope("recover", "--yes", "--allow-data-loss")
     assert code == 0, document
     assert (copies.read_status()["currentPrimary"], copies.list_claims()) == ("db-3", {"db": "pv-db", "db-3": "pv-db-3"})
+
+
+def test_the_last_copy_of_a_store_refills_the_others_only_with_consent(copies, envelope):
+    copies.add_store(NODES)
+    lose_disk(copies, "data-store-0")
+    fail(copies, "store-0", "store-1", "store-2")
+    before = copies.list_claims()
+    envelope("recover", "--yes", "--allow-data-loss")  # two disks are left
+    lose_disk(copies, "data-store-1")
+    _, document = envelope("recover", "--yes")
+    assert document["errors"][0]["hint"].startswith("sloth recover --allow-data-loss") and copies.list_claims() == before
+    assert envelope("recover", "--yes", "--allow-data-loss")[0] == 0
+    assert before.keys() - copies.list_claims().keys() == {"data-store-0", "data-store-1"}
 
 
 def test_nothing_is_promoted_while_another_disk_may_have_newer_writes(copies, sloth):
