@@ -42,6 +42,10 @@ class Group:
     def is_complete(self) -> bool:
         return len(self.ready) >= self.wanted and self.primary == self.next_primary and self.is_confirmed
 
+    @property
+    def takes_writes(self) -> bool:
+        return len(self.ready) >= MIN_COPIES - 1
+
     def judge(self, claim: str, nodes: Collection[str]) -> Redundancy:
         """Say what the copies on other nodes are worth if this PVC is lost with its nodes."""
         others = [name for name, node in self.ready.items() if name != claim and node not in nodes]

@@ -127,13 +127,18 @@ def wait_before_drain(names: Collection[str], seconds: float, forced: Collection
 
 def refuse_drain(names: Collection[str], shortages: Mapping[str, str]) -> KubernetesError:
     """Build the error for nodes whose copies are needed. `shortages` describes each group."""
-    namespace, _, name = next(iter(shortages)).partition("/")
     return KubernetesError(
         "volumes/rebuilding",
         f"{name_some(list(shortages))} cannot spare the copies on {name_some(list(names))}, so the drain has not begun",
         detail="\n".join(shortages.values()),
-        hint=f"sloth kube get pods --namespace {namespace} --selector {COPY_OF}={name} --output wide",
+        hint=suggest_listing(next(iter(shortages))),
     )
+
+
+def suggest_listing(group: str) -> str:
+    """Return the command that lists the pods of a group."""
+    namespace, _, name = group.partition("/")
+    return f"sloth kube get pods --namespace {namespace} --selector {COPY_OF}={name} --output wide"
 
 
 def list_incomplete(client: Client, _say: object = None) -> list[Group]:

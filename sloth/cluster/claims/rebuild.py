@@ -13,7 +13,7 @@ from sloth.model.copies import Group
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.volume import Volume
-from sloth.phases.copies import drop_copies, keep_survivor, read_groups, wait_for_rebuild
+from sloth.phases.copies import drop_copies, keep_survivor, read_groups, suggest_listing, wait_for_rebuild
 from sloth.phases.looks import connect_phases
 from sloth.phases.server import api_order
 from sloth.phases.volume_views import ViewVolumes
@@ -93,7 +93,15 @@ class _Rebuild:
             yield api_order(f"delete the lost copies of {name}", None, cluster, drop, awaits=True)
         names = {*self.begun, *(damage.group.name for damage in self.damages)}
         wait = partial(wait_for_rebuild, names, stretched(_REBUILD_SECONDS))
-        for group in (yield api_order("wait for the copies", None, cluster, wait, changes=False)):
+        incomplete = yield api_order("wait for the copies", None, cluster, wait, changes=False)
+        if stopped := [group for group in incomplete if not group.takes_writes]:
+            raise KubernetesError(
+                "volumes/rebuilding",
+                f"{stopped[0].name} takes no writes until a second copy is ready",
+                detail="\n".join([*map(str, stopped), "Each copy needs a Ready node of its own."]),
+                hint=suggest_listing(stopped[0].name),
+            )
+        for group in incomplete:
             yield Say(text=f"{group}; each copy needs a Ready node of its own, and is rebuilt without sloth", warning=True)
         return cluster
 

@@ -400,7 +400,7 @@ def _ask(context: RunContext, request: Restoring, manifest: Manifest | None, fla
     if manifest is None:
         text = (
             f"etcd of {cluster} will continue with {request.node} alone. Data that only {', '.join(others) or 'others'} "
-            "had is lost; their copies are moved aside and they rejoin.\nDo this only if most members are lost for "
+            "had is lost; those that still run move their copies aside, and rejoin.\nDo this only if most members are lost for "
             "good: none may return later with its old data."
         )
     else:

@@ -260,7 +260,7 @@ def test_a_surviving_primary_needs_no_consent(copies, sloth):
     for command in ("volumes list", "health"):
         text = sloth(*command.split()).output
         assert "sloth recover" in text and "volumes restore" not in text and "volumes reset" not in text, text
-    assert sloth("recover", "--yes").exit_code == 0
+    assert "default/db takes no writes" in sloth("recover", "--yes").output  # no operator creates new copies
     assert copies.list_claims() == {"db": None, "db-1": "pv-db-1"}
 
 
@@ -277,8 +277,7 @@ def test_a_surviving_replica_is_promoted_only_with_consent(copies, envelope, mon
     assert codes(envelope("recover", "--yes", "--allow-data-loss")[1]) == ["volumes/rebuilding"]  # the server does not follow
     assert (copies.read_status()["phase"], copies.list_claims()) == ("Failing over", before[0])
     act_as_operator(copies, monkeypatch, lambda: copies.set_primary(copies.read_status()["targetPrimary"]))
-    code, document = envelope("recover", "--yes", "--allow-data-loss")
-    assert code == 0, document
+    assert "takes no writes" in envelope("recover", "--yes", "--allow-data-loss")[1]["errors"][0]["summary"]
     assert (copies.read_status()["currentPrimary"], copies.list_claims()) == ("db-3", {"db": "pv-db", "db-3": "pv-db-3"})
 
 
@@ -291,7 +290,7 @@ def test_the_last_copy_of_a_store_refills_the_others_only_with_consent(copies, e
     lose_disk(copies, "data-store-1")
     _, document = envelope("recover", "--yes")
     assert document["errors"][0]["hint"].startswith("sloth recover --allow-data-loss") and copies.list_claims() == before
-    assert envelope("recover", "--yes", "--allow-data-loss")[0] == 0
+    assert codes(envelope("recover", "--yes", "--allow-data-loss")[1]) == ["volumes/rebuilding"]  # no pod starts here
     assert before.keys() - copies.list_claims().keys() == {"data-store-0", "data-store-1"}
 
 
