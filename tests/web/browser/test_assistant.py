@@ -90,3 +90,17 @@ def test_a_diagnosis_shows_its_evidence_and_what_was_not_checked(demo, page):
     for words in ("Deployment shop/catalog", "change", "not checked"):
         expect(page.get_by_role("log")).to_contain_text(words)
     check_screen(page, "diagnosis")
+
+
+def test_search_finds_an_application_before_its_objects(demo, page):
+    line, options = open_assistant(demo, page), page.get_by_role("listbox", name="Choices").get_by_role("option")
+    for text in ("store.example", "https://store.example/", "1.5.1", "invoices", "store database"):
+        line.fill("")
+        expect(options).to_have_count(0)
+        line.fill(text)
+        expect(options.filter(has_text="Application, 1.5.1, store.example")).to_have_count(1)
+    enter(line, "store")
+    page.wait_for_url("**/applications/store?namespace=store")
+    page.keyboard.press("Control+k")
+    enter(line, "store backups")
+    page.wait_for_url("**/applications/store?namespace=store&tab=data")

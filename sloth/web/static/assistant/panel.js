@@ -151,7 +151,7 @@ export default function Panel({ me, cluster, clusters, home, calls, onClose }) {
       cluster &&
       !turns.length &&
       !choices.length &&
-      html`<p class="soft">Type the name of an object or a kind, ask about ${cluster.name}, or say what should change. Nothing changes until you approve a plan.</p>
+      html`<p class="soft">Type the name of an application, an object or a kind, ask about ${cluster.name}, or say what should change. Nothing changes until you approve a plan.</p>
         <div class="actions">${EXAMPLES.map((each) => html`<button type="button" onClick=${() => send(each)}>${each}</button>`)}</div>`
     }
     <div class="exchanges" role="log" aria-label="Answers" tabindex="0" ref=${log}>
