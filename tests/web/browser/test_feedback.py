@@ -2,9 +2,14 @@
 
 import json
 
+import pytest
 from playwright.sync_api import expect
 
+from sloth.fleet import ClusterManager
+from sloth.model.options import Options
 from tests.web.browser.test_application import open_tab, press
+from tests.web.chromium import check_screen
+from tests.web.site import serve
 
 C = "/clusters/demo"
 
@@ -45,3 +50,28 @@ def test_undo_removes_the_notice_and_keeps_the_focus(site, page):
     press(page, "Undo")
     expect(page.locator("section:focus")).to_contain_text("undone")
     expect(page.get_by_text("Applied 1 object")).to_have_count(0)
+
+
+@pytest.fixture
+def empty_site(tmp_path):
+    """A server that can store connections."""
+    with serve(ClusterManager(Options(state_dir=tmp_path), sources=("stored",))) as running:
+        yield running
+
+
+def test_forms_keep_what_was_typed(empty_site, page):
+    page.goto(empty_site.entry("/new"))
+    page.get_by_role("spinbutton", name="Workers").fill("100")
+    expect(page.get_by_role("alert")).to_contain_text("workers must be at most 99")
+    page.get_by_role("link", name="All clusters").click()
+    press(page, "Add connection")
+    page.get_by_label("Token", exact=True).fill("typed")
+    for way in ("Kubeconfig", "Address and token"):
+        page.get_by_role("radio", name=way).check()
+    expect(page.get_by_label("Token", exact=True)).to_have_value("typed")
+    page.keyboard.press("Escape")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("not saved")
+    check_screen(page, "unsaved-dialog")
+    page.keyboard.press("Escape")
+    page.get_by_role("link", name="New cluster").click()
+    expect(page.get_by_role("spinbutton", name="Workers")).to_have_value("100")
