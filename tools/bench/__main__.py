@@ -34,6 +34,7 @@ WITHOUT_NODES = (
     "clouds",
     "ui",
     "search",
+    "everyday",
     "ask",
     "service",
     "gateway",
@@ -64,7 +65,8 @@ WITH_NODES = (
     "rounds",
     "downloads",
 )
-WITH_MIRROR = ("kube", "informer", "protobuf", "service-clients", "scale", "round-trips", "reading-trips", *WITH_NODES)
+_WITH_API = ("kube", "informer", "protobuf", "service-clients", "scale", "round-trips", "reading-trips", "everyday")
+WITH_MIRROR = (*_WITH_API, *WITH_NODES)
 
 
 def _install_wheel(folder: Path) -> tuple[str, str]:
@@ -106,6 +108,7 @@ def _load_groups_without_nodes(sloth: str, python: str) -> dict[str, Callable[[]
         cli,
         clouds,
         differences,
+        everyday,
         gateway,
         informer,
         kube,
@@ -146,6 +149,7 @@ def _load_groups_without_nodes(sloth: str, python: str) -> dict[str, Callable[[]
         "clouds": clouds.run,
         "ui": lambda: ui.run(_install_web(sloth, python)),
         "search": lambda: search.run(_install_web(sloth, python)),
+        "everyday": lambda: everyday.run(_install_web(sloth, python)),
         "ask": lambda: ask.run(sloth),
     }
 

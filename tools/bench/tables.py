@@ -14,10 +14,12 @@ from typing import Any
 
 from tools.bench.backup_rows import DIFFERENCES_HEADER, PAUSE_HEADER, list_difference_rows, list_pause_rows
 from tools.bench.deploy_rows import DEPLOY_HEADER, TRIP_HEADER, list_deploy_rows, list_trip_rows
+from tools.bench.everyday_rows import tabulate_audit, tabulate_commands, tabulate_server
 from tools.bench.hardware import format_hardware
 from tools.bench.mesh_rows import MESH_ROWS, TRUSTED_ROWS
 from tools.bench.scale_rows import tabulate_scale
 from tools.bench.server_rows import SERVER_HEADER, list_server_rows
+from tools.bench.units import format_memory, format_seconds
 from tools.bench.wal_rows import WAL_HEADER, list_wal_rows
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -41,15 +43,6 @@ def update_pages() -> None:
         page.write_text(render_page(page.read_text(), results))
 
 
-def _format_seconds(value: float) -> str:
-    digits = 3 if value < 1 else 2 if value < 10 else 1 if value < 100 else 0
-    return f"{value:,.{digits}f} s"
-
-
-def _format_memory(value: float) -> str:
-    return f"{value:,.0f} MB"
-
-
 def _render_table(results: Results, header: Sequence[str], rows: Sequence[Row]) -> str:
     """A table with the date of each row, and below it the hardware of each date."""
     if not rows:
@@ -65,9 +58,9 @@ def _render_table(results: Results, header: Sequence[str], rows: Sequence[Row]) 
 
 def _beside_floor(titles: Mapping[str, str]) -> Callable[[Results], str]:
     def format_cells(result: Mapping[str, float]) -> list[str]:
-        memory = f", {_format_memory(result['peak_mb'])}" if "peak_mb" in result else ""
-        floor = [_format_seconds(result["floor"]), f"{result['ratio']:.2f}"] if "floor" in result else ["", ""]
-        return [_format_seconds(result["wall"]) + memory, *floor]
+        memory = f", {format_memory(result['peak_mb'])}" if "peak_mb" in result else ""
+        floor = [format_seconds(result["floor"]), f"{result['ratio']:.2f}"] if "floor" in result else ["", ""]
+        return [format_seconds(result["wall"]) + memory, *floor]
 
     def render(results: Results) -> str:
         rows = [(name, [title, *format_cells(results[name]["result"])]) for name, title in titles.items() if name in results]
@@ -80,7 +73,7 @@ def _beside_tools(tools: Mapping[str, str], titles: Mapping[str, str], *, memory
     def format_cell(figure: Mapping[str, float] | None) -> str:
         if figure is None:
             return ""
-        return _format_seconds(figure["wall"]) + (f", {_format_memory(figure['peak'])}" if memory else "")
+        return format_seconds(figure["wall"]) + (f", {format_memory(figure['peak'])}" if memory else "")
 
     def render(results: Results) -> str:
         rows = [
@@ -94,8 +87,8 @@ def _beside_tools(tools: Mapping[str, str], titles: Mapping[str, str], *, memory
 def _render_fleet(results: Results) -> str:
     def format_cells(runs: Mapping[str, Any]) -> Iterator[str]:
         for rounds in (runs["first"], runs["noop"]):
-            yield ", ".join(_format_seconds(statistics.median(each[key] for each in rounds)) for key in ("wall", "cpu"))
-        yield _format_memory(max(each["pss"] for each in (*runs["first"], *runs["noop"])))
+            yield ", ".join(format_seconds(statistics.median(each[key] for each in rounds)) for key in ("wall", "cpu"))
+        yield format_memory(max(each["pss"] for each in (*runs["first"], *runs["noop"])))
 
     clients = results["fleet-200"]["result"]["runs"]
     rows = [("fleet-200", [client, *format_cells(clients[client])]) for client in ("sloth", "floor", "pyinfra")]
@@ -105,7 +98,7 @@ def _render_fleet(results: Results) -> str:
 def _render_informer(results: Results) -> str:
     def format_cells(figures: Mapping[str, float]) -> list[str]:
         lag = f"{figures['lag-median-ms']:.0f} ms, {figures['lag-p99-ms']:.0f} ms"
-        return [str(figures["lost"]), _format_seconds(figures["cpu"]), lag, _format_memory(figures["peak"])]
+        return [str(figures["lost"]), format_seconds(figures["cpu"]), lag, format_memory(figures["peak"])]
 
     result = results["kube-informer"]["result"]
     rows = [("kube-informer", [client, *format_cells(result[client])]) for client in ("sloth", "official")]
@@ -115,7 +108,7 @@ def _render_informer(results: Results) -> str:
 def _render_protobuf(results: Results) -> str:
     result = results["kube-protobuf"]["result"]
     rows = [
-        ("kube-protobuf", [name, f"{each['bytes'] / 1e6:.1f} MB", _format_seconds(each["cpu"])]) for name, each in result.items()
+        ("kube-protobuf", [name, f"{each['bytes'] / 1e6:.1f} MB", format_seconds(each["cpu"])]) for name, each in result.items()
     ]
     return _render_table(results, ["encoding", "bytes, uncompressed", "CPU of the client"], rows)
 
@@ -164,13 +157,13 @@ def _render_gateway(results: Results) -> str:
         "the same, worst of 20": "move_worst",
         "from an empty folder to a guarded answer": "first_run",
     }
-    rows += [[title, _format_seconds(result[key]), "", ""] for title, key in times.items()]
+    rows += [[title, format_seconds(result[key]), "", ""] for title, key in times.items()]
     return _render_table(results, ["work", "sloth", "floor", "ratio"], [("micro-gateway", cells) for cells in rows])
 
 
 def _render_first_run(results: Results) -> str:
     result = results["first-run"]["result"]
-    cells = ["from `git clone` to three nodes Ready", _format_seconds(result["wall"]), _format_seconds(result["cpu"])]
+    cells = ["from `git clone` to three nodes Ready", format_seconds(result["wall"]), format_seconds(result["cpu"])]
     table = _render_table(results, ["work", "time", "CPU"], [("first-run", cells)])
     slowest = results["first-run-slow"]["result"]["minutes"]
     return f"{table}\nThe first build took {slowest} minutes on a slower machine, whose hardware is not recorded."
@@ -178,14 +171,14 @@ def _render_first_run(results: Results) -> str:
 
 def _render_ui(results: Results) -> str:
     def format_cells(figures: Mapping[str, float]) -> list[str]:
-        times = [_format_seconds(figures[key]) for key in ("first", "usable")]
-        server = f"{_format_memory(figures['peak_mb'])}, {figures['cpu_share']:.0%} of a core"
-        return [*times, f"{figures['kb_per_second']:.1f} kB/s", _format_memory(figures["heap_mb"]), server]
+        times = [format_seconds(figures[key]) for key in ("first", "usable")]
+        server = f"{format_memory(figures['peak_mb'])}, {figures['cpu_share']:.0%} of a core"
+        return [*times, f"{figures['kb_per_second']:.1f} kB/s", format_memory(figures["heap_mb"]), server]
 
     if "ui-start" not in results:
         return "Not measured yet."
     commands = {"ui-start": "`sloth ui`", "ui-start-demo": "`sloth ui --demo`"}
-    starts = [(name, [title, _format_seconds(results[name]["result"]["wall"])]) for name, title in commands.items()]
+    starts = [(name, [title, format_seconds(results[name]["result"]["wall"])]) for name, title in commands.items()]
     rows = [(f"ui-pods-{pods}", [f"{pods:,}", *format_cells(results[f"ui-pods-{pods}"]["result"])]) for pods in (5000, 50000)]
     header = ["pods", "first rows", "all rows", "to the tab", "heap of the tab", "server"]
     return f"{_render_table(results, ['command', 'to the first page'], starts)}\n\n{_render_table(results, header, rows)}"
@@ -193,14 +186,14 @@ def _render_ui(results: Results) -> str:
 
 def _render_search(results: Results) -> str:
     figures = results["search-50000"]["result"]
-    cells = [_format_seconds(figures[name]) for name in ("median", "slowest", "cpu", "reading")]
+    cells = [format_seconds(figures[name]) for name in ("median", "slowest", "cpu", "reading")]
     header = ["objects", "median answer", "slowest answer", "CPU for an answer", "first reading of the names", "load average"]
     return _render_table(results, header, [("search-50000", ["50,000", *cells, f"{figures['load']:.0f}"])])
 
 
 def _render_ask(results: Results) -> str:
     def format_cells(figures: Mapping[str, float]) -> list[str]:
-        return [_format_seconds(figures["wall"]), _format_seconds(figures["cpu"]), _format_memory(figures["peak_mb"])]
+        return [format_seconds(figures["wall"]), format_seconds(figures["cpu"]), format_memory(figures["peak_mb"])]
 
     if "ask-one" not in results:
         return "Not measured yet."
@@ -305,7 +298,7 @@ def _render_plan(results: Results) -> str:
         "mesh-remove-1000": "one node less in a mesh of 1,000",
     }
     figures = {name: results[name]["result"] for name in titles}
-    rows = [(name, [titles[name], _format_seconds(x["cpu"]), _format_memory(x["peak_mb"])]) for name, x in figures.items()]
+    rows = [(name, [titles[name], format_seconds(x["cpu"]), format_memory(x["peak_mb"])]) for name, x in figures.items()]
     more, less = (figures[f"mesh-{verb}-1000"]["cpu"] / figures[f"mesh-{verb}-100"]["cpu"] for verb in ("add", "remove"))
     table = _render_table(results, ["work", "CPU", "memory"], rows)
     growth = f"one more takes {more:.1f} times the CPU, and one less {less:.1f} times"
@@ -327,7 +320,7 @@ def _render_headline(results: Results) -> str:
 
 def _render_differences(results: Results) -> str:
     found = results["differences"]["result"]
-    table = _render_table(results, DIFFERENCES_HEADER, list_difference_rows(found, _format_seconds))
+    table = _render_table(results, DIFFERENCES_HEADER, list_difference_rows(found, format_seconds))
     return f"{table}\n\nWith 1,500 backups, `volumes restore` makes {found['requests']} requests before the node begins."
 
 
@@ -344,8 +337,8 @@ def _render_volumes(results: Results) -> str:
     for work in ("backup", "restore"):
         for size in sorted(sizes, key=int):
             each = sizes[size][work]
-            times = [_format_seconds(each["wall"]), _format_seconds(each["floor"]), f"{each['wall'] / each['floor']:.2f}"]
-            memory = [_format_memory(each["peak_mb"]), _format_memory(each["node_peak_mb"])]
+            times = [format_seconds(each["wall"]), format_seconds(each["floor"]), f"{each['wall'] / each['floor']:.2f}"]
+            memory = [format_memory(each["peak_mb"]), format_memory(each["node_peak_mb"])]
             rows.append(("volumes", [f"{work}, {int(size):,} MB", *times, f"{each['line_mb']:.1f} MB", *memory]))
     return _render_table(results, ["work", "sloth", "floor", "ratio", "operator's line", "sloth's memory", "a node's"], rows)
 
@@ -353,7 +346,7 @@ def _render_volumes(results: Results) -> str:
 def _render_lost_writes(results: Results) -> str:
     if "lost-writes" not in results:
         return "Not measured yet."
-    figures = [_format_seconds(results["lost-writes"]["result"][name]) for name in ("median", "worst", "lost")]
+    figures = [format_seconds(results["lost-writes"]["result"][name]) for name in ("median", "worst", "lost")]
     return _render_table(results, ["not in the bucket, median", "at most", "lost in the restore"], [("lost-writes", figures)])
 
 
@@ -434,6 +427,9 @@ _RENDERERS: dict[str, Callable[[Results], str]] = {
     "pause": _render_pause,
     "ui": _render_ui,
     "search": _render_search,
+    "everyday-commands": lambda results: _render_table(results, *tabulate_commands(results)),
+    "everyday-audit": lambda results: _render_table(results, *tabulate_audit(results)),
+    "everyday-server": lambda results: _render_table(results, *tabulate_server(results)),
     "ask": _render_ask,
     "swap": _render_swap,
     "virtual-ip": _render_virtual_ip,

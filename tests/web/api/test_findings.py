@@ -185,3 +185,15 @@ def test_what_is_scaled_to_zero_is_neither_healthy_nor_an_alarm(tmp_path):
         assert say(kube, "check zero/web").text.startswith("Deployment zero/web is switched off")
         survey = kube.run(take_survey, "zero")
     assert (survey.problems, survey.reservation) == ([], "no pod is running")
+
+
+def test_survey_keeps_the_variables_of_replicas_once(tmp_path):
+    with Recorded(tmp_path, "crash") as kube:
+        original = kube.find("Pod")[0]
+        original["spec"]["containers"][0]["env"] = [{"name": "LEVEL", "value": "info"}]
+        names = [f"replica-{number}" for number in range(3)]
+        kube.put(*({**original, "metadata": {**original["metadata"], "name": name, "uid": name}} for name in names))
+        pods = kube.run(lambda scope: passive.SurveyReader(scope)._read("pods", original["metadata"]["namespace"]))
+    replicas = [pod for pod in pods if pod["metadata"]["name"] in names]
+    assert [pod["spec"] for pod in replicas] == [original["spec"]] * 3
+    assert len({id(pod["spec"]["containers"][0]["env"]) for pod in replicas}) == 1
