@@ -475,6 +475,7 @@ SUITES = (
     long("node_downloads", 6, covers="sloth/artifacts/node_download"),
     long("garage", 15, covers="addons/garage sloth/applications/garage.py sloth/cluster/claims/phase.py"),
     long("invited_host", 4, covers="sloth/phases/invitations.py"),
+    long("lost_database_host", 15, builds=7, covers="sloth/operations/recover sloth/model/volume_view.py"),
     long("three_servers", 60, builds=7, covers="addons/cloudnative-pg addons/postgres sloth/applications/replicas.py"),
     long("own_ssh", 6, builds=1, covers="providers/ssh"),
     long("update", 5, covers="sloth/operations/nodes/update"),

@@ -35,7 +35,7 @@ from tests.ordinary.lab import Lab, ordinary_lab
 from tests.ordinary.network import run
 
 HOSTS = ("h1", "h2", "h3")
-SPARES = ("s1", "s2", "s3", "s4")
+SPARES = ("s1", "s2", "s3")
 DOMAIN = "git.example.test"
 _LOGIN = "visitor:a-long-password"
 _PACKAGE = "/api/packages/visitor/generic/uploads/1"
@@ -69,7 +69,7 @@ class ThreeServers:
         for archive in (write_official_archive(lab.folder), gitea.write_image(lab.folder, "1")):
             lab.offer_image(archive, list(lab.containers))
 
-    def write_spec(self, replicas: int = 3, **fields: object) -> None:
+    def describe_entry(self, replicas: int) -> dict:
         variables = {f"DB_{key.upper()}": {"database": key} for key in ("host", "user", "password")}
         values = {
             "image": "sloth.test/gitea:1",
@@ -83,7 +83,10 @@ class ThreeServers:
             "migrate": "gitea migrate",
             "env": {**variables, "BUCKET": {"bucket": "name"}},
         }
-        self.lab.write_spec(self.hosts, {}, addons=[{"name": "git", "use": "app", "values": values}], **fields)
+        return {"name": "git", "use": "app", "values": values}
+
+    def write_spec(self, replicas: int = 3, **fields: object) -> None:
+        self.lab.write_spec(self.hosts, {}, addons=[self.describe_entry(replicas)], **fields)
         document = yaml.safe_load((self.laptop.home / "sloth.yaml").read_text())
         control, workers = document["spec"]["pools"]
         document["spec"]["pools"] = [{**control, "hosts": control["hosts"] + workers["hosts"]}]
@@ -247,10 +250,10 @@ def _repeat(write: Callable[[str], None], stop: threading.Event) -> None:
 
 
 @contextmanager
-def three_servers() -> Iterator[ThreeServers]:
-    """Create the lab with three empty hosts and the `SPARES`, and delete it afterwards."""
+def three_servers(kind: type[ThreeServers] = ThreeServers, spares: Sequence[str] = SPARES) -> Iterator[ThreeServers]:
+    """Create the lab with three empty hosts and the `spares`, and delete it afterwards."""
     with tempfile.TemporaryDirectory(prefix="site-", dir=cache_dir()) as folder:
         artifacts = shutil.copytree(mirror(), Path(folder) / "mirror", copy_function=os.link)
         fill_mirror(artifacts, [], ("traefik", "cloudnative-pg", "garage"))
-        with ordinary_lab([*HOSTS, *SPARES], artifacts) as lab:
-            yield ThreeServers(lab)
+        with ordinary_lab([*HOSTS, *spares], artifacts) as lab:
+            yield kind(lab)
