@@ -36,7 +36,7 @@ def _read_entry_points() -> EntryPoints:
     """Read the metadata of every installed package."""
     from importlib.metadata import entry_points  # slow to import
 
-    return entry_points()
+    return cast("EntryPoints", entry_points())  # Python 3.11 returns another class with the same `select`
 
 
 def _find_folder(kind: Kind) -> Path:

@@ -72,7 +72,7 @@ def _identify(item: Object, label: str = LABEL) -> tuple[str, str]:
 
 
 def _is_run(job: Object, cron_job: Object) -> bool:
-    return (controller(job) or {}).get("uid") == cron_job["metadata"]["uid"]
+    return bool((controller(job) or {}).get("uid") == cron_job["metadata"]["uid"])
 
 
 async def describe_applications(scope: Scope, listed: Sequence[Verdict], topic: str, parts: Collection[str] = ()) -> Answer:

@@ -105,7 +105,7 @@ def _join_results(lines: Iterable[dict[str, Any]]) -> Iterator[Call]:
             queue[place] = Call(_get_number(line), {**line, "result": None})
         if event == "begin":
             begun.add(name)
-        while queue and (next(iter(queue.values())) or len(queue) > _MOST_WAITING):
+        while queue and (queue[next(iter(queue))] or len(queue) > _MOST_WAITING):
             if call := queue.popitem(last=False)[1]:
                 yield call
     yield from filter(None, queue.values())
