@@ -166,17 +166,14 @@ class HealthProbe:
         return found
 
     def _guard(self, kubectl: str) -> str:
-        """Skip a list if no API server runs or its etcd is down, because kubectl would wait for most of a minute."""
-        read = f"{kubectl} get --raw /api/v1/namespaces/default --request-timeout=3s >/dev/null 2>&1"
+        """Skip a list if no API server runs, because kubectl would retry for most of a minute."""
         if self.impatient:
             kubectl = f"{kubectl} get --raw /version >/dev/null 2>&1 && {kubectl}"
         if not isinstance(self.distribution, HasNodeBalancer):
             return kubectl
         # curl exits with 7 without a load balancer, and with 35 if that balancer has no server.
-        # The server's check of etcd fails after two seconds, also on a slow disk, so a read must confirm it.
-        knock = ask_ready_anonymously(self.distribution.balancer_port(), seconds="4")
-        cases = f"7 | 35) false ;; *'[-]etcd failed'*) {read} ;;"
-        return f"{{ ready=$({knock} --noproxy '*'); case $?$ready in {cases} esac; }} && {kubectl}"
+        knock = ask_ready_anonymously(self.distribution.balancer_port())
+        return f"{{ {knock} --noproxy '*' -o /dev/null; case $? in 7 | 35) false ;; esac; }} && {kubectl}"
 
 
 def _ask(title: str, run: str) -> Ask:

@@ -6,7 +6,6 @@ All cases are applications of one cluster, with the real API server and controll
 import json
 import os
 import random
-import signal
 from functools import partial
 
 import pytest
@@ -20,7 +19,6 @@ from sloth.health.applications.rollouts import select_live_pods
 from sloth.kube.workloads.verdict import count_pods, read_state
 from sloth.model.options import Options
 from sloth.operations.health import probe
-from sloth.phases.health_probe import HealthProbe
 from sloth.web.overview.concern import TONES
 from tests.scale.applications import IMAGE, NODE, start_node, write_applications
 from tests.scale.driver import LabProvider
@@ -206,17 +204,3 @@ def check_web(http, expected):
         assert overview["tone"] == TONES[severity], overview
         for row in (rows[name], *overview["applications"]["items"]):
             assert (row["tone"], row["verdict"], row["version"]) == (TONES[severity], words, version)
-
-
-def test_a_list_is_skipped_while_etcd_is_down(lab):
-    guarded = HealthProbe(registry.distribution("kubeadm"))._guard("kubectl --kubeconfig /etc/kubernetes/admin.conf")
-    command = f"{guarded} get namespace default -o name"
-    assert lab.api.run_shell(command, 120).out == "namespace/default\n"
-    etcd = next(each for each in lab.api.server.processes if os.path.basename(each.args[0]) == "etcd")
-    etcd.send_signal(signal.SIGSTOP)
-    try:
-        wait_for(lambda: "[-]etcd failed" in lab.api.run_shell("curl -sk -m 20 https://127.0.0.1:1/readyz", 30).out)
-        skipped = lab.api.run_shell(command, 50)
-    finally:
-        etcd.send_signal(signal.SIGCONT)
-    assert (skipped.exit, skipped.out, skipped.err) == (1, "", "")  # `timeout` would exit with 124

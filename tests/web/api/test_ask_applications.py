@@ -15,7 +15,7 @@ from sloth.web.routes import ask as routes
 from tests.web.site import manage, serve
 from tests.web.toys import wait_for
 
-COVERS = ("sloth/assistant/", "sloth/web/routes/ask.py")
+COVERS = ("sloth/assistant", "sloth/web/routes/ask.py")
 
 # A part of the answer, and the questions that must get it.
 ANSWERS = {
