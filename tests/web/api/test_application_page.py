@@ -38,7 +38,7 @@ def test_list_and_page_agree_and_follow_the_cluster(demo, client, hurry, monkeyp
     monkeypatch.setattr(sources, "PROBE_AGE", 0)
     page = await_verdict(demo, "Responds with 200")
     versions = page.pop("versions")
-    page["verdict"]["at"] = ANY
+    page["verdict"] |= {"at": ANY, "certificate_expires": ANY}  # the demo derives both from the time of the request
     assert demo.http.get(f"{C}/applications").json()["items"] == [page]
     assert (page["version"], page["addresses"][0]["url"], page["claims"]) == (
         "1.5.1",
