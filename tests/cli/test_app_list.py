@@ -9,7 +9,7 @@ from sloth.model.record import Record
 COVERS = ("sloth/cli/app/listing.py",)
 
 
-@pytest.mark.parametrize(("image", "version"), [("", "v2"), (f"registry.example.com:5000/shop:v1@sha256:{'0' * 64}", "v1")])
-def test_version_is_that_of_the_cluster_if_it_was_read(image, version):
-    row = _describe(Application(name="shop", namespace="shop"), Record(cluster="demo", addons={"shop": "v2"}), {}, image)
+@pytest.mark.parametrize(("verdict", "version"), [({}, "v2"), ({"version": "v1"}, "v1")])
+def test_version_is_that_of_the_cluster_if_it_was_read(verdict, version):
+    row = _describe(Application(name="shop", namespace="shop"), Record(cluster="demo", addons={"shop": "v2"}), verdict)
     assert (row["version"], row["state"]) == (version, "unknown")
