@@ -34,7 +34,7 @@ def test_the_restore_is_the_only_step():
             site.lab.destroy_hosts(HOSTS[int(node[-1]) - 1])
 
         def check_status():
-            assert "its WAL archive has every write up to" in site.laptop.type("sloth status", code=None)
+            assert "from before its node was found down" in site.laptop.type("sloth status", code=None)
 
         eventually(check_status, 600, every=30)
         said = site.laptop.type("sloth recover --yes", code=None)
