@@ -127,6 +127,7 @@ class TemplateAddon(ExternalAddon):
         if self._web:
             self._deployed = convert_marker(self._deployed, self._live_web, self._digest_objects(self._pin_images(Build())))
         build = read_build(self._deployed, self._image) if self._web else Build()
+        self._is_inspected = False
         self._must_pull = build is None or self._spec.pulls_again or self._must_inspect(build)
         if build and not self._must_pull:
             self._keep_image_folders(build, self._warnings.append)
@@ -277,8 +278,6 @@ class TemplateAddon(ExternalAddon):
 
     def _pull(self, switch: Switch, say: Say) -> None:
         """Pull the new images, and render the objects with the builds that have arrived."""
-        if self._must_pull and "volumes" not in self._deployed:
-            inspect_running(self._name, self._namespace, self._client, self._wait)
         build = switch.pull(self._unpinned, again=self._spec.pulls_again, wait=self._wait) if self._must_pull else self._build
         if self._server and self._server_digest is None:
             self._server_digest = switch.pull_database(self._server)
@@ -353,8 +352,8 @@ class TemplateAddon(ExternalAddon):
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))
-        stops, pulls = self._stops(proposal), self._must_pull
-        losses += list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=pulls, inspects_later=pulls)
+        stops, pulls, later = self._stops(proposal), self._must_pull, not self._is_inspected
+        losses += list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=pulls, inspects_later=later)
         return tuple(losses)
 
     def _list_object_losses(self, proposal: Proposal) -> list[AddonLoss]:
@@ -391,12 +390,16 @@ class TemplateAddon(ExternalAddon):
         stages = Stages(self._app, client, lambda: retry_until_admitted(lambda _: self._propose(lambda _: None)))
 
         def prepare() -> Version:
-            compared = comparison
+            compared, self._is_inspected = comparison, True
+            if lacks_folders := bool(self._live_web and "volumes" not in self._deployed):
+                inspect_running(self._name, self._namespace, client, self._wait)
             if self._list_pulls():  # compare again afterwards, because the pulled build may be the one that runs
                 is_new_image = self._must_pull
                 self._pull(switch, say)
                 compared = retry_until_admitted(lambda _: self.compare(lambda _: None))
                 self.deployed_plan = compared.plan if is_new_image and self._deployed.get("image") == self._image else None
+            elif lacks_folders:
+                compared = retry_until_admitted(lambda _: self.compare(lambda _: None))
             consent.announce(self._name, compared.plan.losses, say)
             return Version(
                 title=self._version,

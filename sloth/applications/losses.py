@@ -162,13 +162,14 @@ def _list_unkept_files(deployments: Sequence[Object], client: Client, inspects_l
 def _list_unkept(deployment: Object, client: Client, inspects_later: bool) -> list[AddonLoss]:
     name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
     losses = []
+    skips_unknown = inspects_later or discards_files(deployment)  # an image is not inspected while its files are discarded
     for folder, is_written in find_unkept_folders(deployment, client).items():
         needs: Needs = "" if is_temporary(folder) else "lose-volumes"
         if is_written:
             text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
             save = f"sloth kube exec -n {namespace} deployment/{name} -- tar -cC {shlex.quote(folder)} . >{name}.tar"
             text += f". To save the files, first run `{save}`" if needs else ""
-        elif is_written is None and needs and not (inspects_later and folder == _ANY_FOLDER):
+        elif is_written is None and needs and not (skips_unknown and folder == _ANY_FOLDER):
             text = f"the files that {name} may have written to {folder} are lost: no volume has kept them"
             text += ", and sloth cannot look into the pod. If the files are not needed, write `volume: none`"
         else:
@@ -209,11 +210,11 @@ def _as_workload(pod: Object) -> Object:
 def _assume_written(pod: Object, client: Client) -> Written:
     """Return the unkept directories of a pod that cannot be searched. A container that has ended has lost its files already."""
     meta, workload = pod["metadata"], _as_workload(pod)
-    states = {each["name"]: each.get("state", {}) for each in pod["status"].get("containerStatuses", ())}
-    if "deletionTimestamp" in meta or "running" not in states.get(get_container(workload)["name"], {}):
+    status = {each["name"]: each for each in pod["status"].get("containerStatuses", ())}.get(get_container(workload)["name"], {})
+    if "deletionTimestamp" in meta or "running" not in status.get("state", {}):
         return {}
     marker = _find_marker(meta["labels"].get(PART_OF, ""), meta["namespace"], client)
-    declared = _read_declared(marker) if marker["data"] else ()  # without a marker, no version has served yet
+    declared = _read_declared(marker) if marker["data"] or status.get("ready") else ()  # a failed first deploy has not served
     return dict.fromkeys([_ANY_FOLDER] if declared is None else list_unkept(workload, declared))
 
 
@@ -238,7 +239,7 @@ def inspect_running(name: str, namespace: str, client: Client, wait: ServiceWait
     If the inspection fails, the VOLUMEs stay unknown, and the guards assume that the pods have files there.
     """
     marker = _find_marker(name, namespace, client)
-    if not marker["data"] or _read_declared(marker) is not None:
+    if not marker["data"] or _read_declared(marker) is not None:  # without a marker, the result could not be stored
         return
     configuration = read_configuration(marker["data"])
     app = Application(name=name, namespace=namespace, timeout=configuration.application.timeout if configuration else 0.0)

@@ -18,7 +18,7 @@ from sloth.applications.going_back import (
 )
 from sloth.applications.journal import lock_application, read_journal
 from sloth.applications.kept_secrets import list_replaced
-from sloth.applications.losses import list_deploy_losses, list_object_losses
+from sloth.applications.losses import inspect_running, list_deploy_losses, list_object_losses
 from sloth.applications.marker import (
     CONFIGURATION,
     WORKLOADS,
@@ -199,7 +199,8 @@ class Revisions:
         switch = Switch(app, client, say, key=key)
 
         def prepare() -> Version:
-            consent.announce(app.name, self.list_losses(objects), say)
+            inspect_running(app.name, app.namespace, client)
+            consent.announce(app.name, self.list_losses(objects, is_new_build=bool(needs_restart)), say)
             proposal = self.propose(objects)
             if any(map(replaces_pods, list_running(proposal))):
                 switch.pull(objects)  # the node may have deleted the earlier image
@@ -222,7 +223,8 @@ def find_target(
     revisions = Revisions(app, client, seal)
     target = revisions.choose_target(number)
     objects = revisions.read_target(entry, target, restores_secrets=restores_secrets)
-    return replace(target, note=revisions.describe_edits(target, objects)), revisions.list_losses(objects)
+    losses = revisions.list_losses(objects, is_new_build=restores_secrets, inspects_later=True)
+    return replace(target, note=revisions.describe_edits(target, objects)), losses
 
 
 def roll_back(

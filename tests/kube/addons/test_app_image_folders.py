@@ -24,6 +24,7 @@ from tests import tools
 from tests.kube.addons.application import VALUES
 from tests.kube.addons.test_app_access import kubeconfig, sloth  # noqa: F401
 from tests.kube.addons.test_app_deploys import read_images
+from tests.kube.addons.test_app_sequences import roll_back
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
@@ -214,6 +215,24 @@ def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kub
         assert read_images(app) == {image}
     sloth(*deploy, *(["--allow-data-loss"] if declared != [] else []))
     assert read_images(app) == {"shop:2"}
+
+
+def test_restored_secrets_do_not_restart_a_pod_with_unkept_files(app, monkeypatch):
+    app.deploy(image="shop:2", token="second-token")
+    roll_back(app)
+    monkeypatch.setattr("sloth.applications.losses.find_unkept_folders", lambda *_: {"/data": True})
+    before = app.read()
+    assert refusal(roll_back, app, 1, secrets=True).code == "addons/data-loss" and app.read() == before
+
+
+def test_edit_of_a_worker_inspects_the_image_and_a_deleted_marker_proves_nothing(app, node):
+    app.deploy(image="distroless:1")
+    forget_folders(app)
+    name = start_pod(app)
+    app.deploy(image="distroless:1", workers={"mail": "send-more"})
+    assert "sloth.dev/inspected" in app.client.get("configmaps", f"{name}-deployed", name)["metadata"]["annotations"]
+    app.client.delete("configmaps", f"{name}-deployed", name)
+    assert refusal(app.deploy, image="distroless:1", memory="200Mi").code == "addons/data-loss"
 
 
 def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
