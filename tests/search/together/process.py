@@ -186,6 +186,7 @@ def _install(line):
     patch.setattr(HttpTransport, "answer", announce_write)
     patch.setattr(Client, "__init__", connect_on_loopback)
     patch.setattr(Client, "logs", lambda *_, **__: iter(()))
+    patch.setattr("sloth.health.applications.parts.PartObserver._find_failure", lambda *_: None)  # no kubelet serves logs
     assert registry.distribution("kubeadm") is distribution
 
 
