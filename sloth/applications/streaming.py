@@ -23,13 +23,18 @@ _LOST_SLOTS = "from pg_replication_slots where wal_status = 'lost' and starts_wi
 _STREAMS = f"select application_name from pg_stat_replication where state = 'streaming' union select slot_name {_LOST_SLOTS}"  # noqa: S608
 
 
+def select_servers(database: Object, pods: Iterable[Object]) -> dict[str, Object]:
+    """Return the primary and the replicas of the operator's Cluster by name, without the pods of its Jobs."""
+    return {pod["metadata"]["name"]: pod for pod in pods if _is_server(pod, database["metadata"])}
+
+
 def find_idle_replicas(client: Client, database: Object, pods: Iterable[Object]) -> dict[str, bool]:
     """Map each replica that does not stream to whether it provably cannot catch up. Empty without a Ready primary.
 
     `database` is the operator's Cluster. Raises ConnectError, KubernetesError.
     """
     meta, status = database["metadata"], database.get("status") or {}
-    servers = {pod["metadata"]["name"]: pod for pod in pods if _is_server(pod, meta)}
+    servers = select_servers(database, pods)
     primary = status.get("currentPrimary", "")
     if conditions(servers.pop(primary, {})).get("Ready", {}).get("status") != "True":
         return {}

@@ -7,12 +7,14 @@ import time
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
+from zoneinfo import ZoneInfo
 
 from sloth.applications.deploys import list_deploys
 from sloth.applications.going_back import read_database
 from sloth.applications.journal import JOURNAL_LABEL, parse_journal
 from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis.reader import Reader
+from sloth.catalogue.folder import name_image_version
 from sloth.catalogue.render import LABEL
 from sloth.fleet.allowed import choose_namespace, read_allowed
 from sloth.fleet.plans.app_parts import find_app_part
@@ -23,6 +25,7 @@ from sloth.health.observation import Process
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.times import age, span
+from sloth.model.calendar import next_run
 
 _KINDS = ("deployments", "cronjobs", "statefulsets", "ingresses")
 _MOST_DEPLOYS = 5
@@ -75,7 +78,9 @@ def _is_run(job: Object, cron_job: Object) -> bool:
     return bool((controller(job) or {}).get("uid") == cron_job["metadata"]["uid"])
 
 
-async def describe_applications(scope: Scope, listed: Sequence[Verdict], topic: str, parts: Collection[str] = ()) -> Answer:
+async def describe_applications(
+    scope: Scope, listed: Sequence[Verdict], topic: str, parts: Collection[str] = (), *, with_commands: bool = True
+) -> Answer:
     """Describe a topic, with the verdict of `sloth status` where the user may read it. `parts` are roles or workloads."""
     reader = Reader(scope)
     judged = {(each.name, each.namespace): each for each in await reader.read_verdicts()}
@@ -85,7 +90,7 @@ async def describe_applications(scope: Scope, listed: Sequence[Verdict], topic: 
     ]
     lines = [line for verdict in verdicts for line in (*_write_topic(verdict, topic, parts), *_write_health(verdict))]
     lines += [*reader.notes, *(f"Not checked: {gap}." for gap in reader.gaps)]
-    if commands := _COMMANDS.get("database" if topic == "processes" and "database" in parts else topic):
+    if with_commands and (commands := _COMMANDS.get("database" if topic == "processes" and "database" in parts else topic)):
         lines.append(commands.format(verdicts[0].name if len(verdicts) == 1 else "NAME"))
     return Answer(kind="applications", text="\n".join(lines), data=[asdict(verdict) for verdict in verdicts])
 
@@ -120,9 +125,19 @@ def _write_topic(app: Verdict, topic: str, parts: Collection[str]) -> Iterator[s
 def _write_process(process: Process, now: datetime) -> str:
     line = f"{'Site' if process.role == 'web' else process.role.capitalize()} {process.about.name}: "
     if process.role != "job":
-        return line + process.state
+        return f"{line}{process.state}, version {name_image_version(process.image)}"
     run = f"last run {age(process.last_run_at, now)} ago: {process.last_run}" if process.last_run else "no run is known"
-    return f"{line}{run} (schedule: {process.state})"
+    return f"{line}{run} (schedule: {process.state}{_write_next_run(process.state, now)})"
+
+
+def _write_next_run(state: str, now: datetime) -> str:
+    """Return the time of a job's next run in its own zone, or "" for a schedule that only Kubernetes can read."""
+    schedule, _, zone = state.rpartition(" ")
+    try:
+        local = next_run(schedule, now.astimezone(ZoneInfo(zone)).replace(tzinfo=UTC).timestamp())
+    except (ValueError, KeyError):
+        return ""
+    return f"; next run: {datetime.fromtimestamp(local, UTC):%Y-%m-%d %H:%M}" if local else ""
 
 
 def _write_health(app: Verdict) -> Iterator[str]:

@@ -68,9 +68,7 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
         if use == "model":
             hint = "set SLOTH_MODEL_URL and SLOTH_MODEL, or spec.assistant.model"
             raise UsageError("assistant/not-understood", "no model is set up", hint=hint)
-        question = Question(scope, request, memory.subject, text=text)
-        guess = await answer_about_applications(question, may_guess=True)
-        yield _conclude(question, guess, memory) if guess else await _answer_without_rule(scope, text, memory, failure)
+        yield await _guess(scope, text, request, memory) or await _answer_without_rule(scope, text, memory, failure)
         return
     from sloth.assistant.model.chat import ModelChat
 
@@ -78,6 +76,13 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
         async for piece in pieces:
             yield piece
     memory.subject = memory.question = ""  # `it` is now what the model spoke of
+
+
+async def _guess(scope: Scope, text: str, request: Request, memory: Memory) -> Answer | None:
+    """Answer a sentence about an application, although some of its words are unknown. Raises SlothError."""
+    question = Question(scope, request, memory.subject, text=text)
+    answer = await answer_about_applications(question, may_guess=True)
+    return answer and _conclude(question, answer, memory)
 
 
 async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure: UsageError | None) -> Answer:
@@ -134,6 +139,8 @@ async def _answer(scope: Scope, text: str, request: Request, memory: Memory) -> 
     except UsageError as error:
         # After a name that was not found, `it` must not mean the object before.
         memory.subject = "" if error.code.endswith("-name") else question.subject
+        if request.changes and error.code.endswith("-name") and (guess := await _guess(scope, text, request, memory)):
+            return guess
         raise
     if understand(text, RULES) == request:
         memory.question = text

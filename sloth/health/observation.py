@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sloth.applications.issuance import Issuance
 
 # Beside its Deployments and StatefulSets, an application must have each object of these kinds that was applied.
-PART_KINDS = ("CronJob", "Service", "Ingress", "PersistentVolumeClaim", "Secret", "ConfigMap")
+PART_KINDS = ("CronJob", "Service", "Ingress", "PersistentVolumeClaim", "Secret", "ConfigMap", "IngressRouteTCP")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -12,11 +12,13 @@ from typer._click.exceptions import UsageError
 from typer.main import get_command
 
 from sloth import errors
+from sloth.assistant.english.tasks import read_tasks
 from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import overview
 from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
+from sloth.health.applications.verdict import Verdict
 from sloth.hints import continue_command, on_node, with_cluster, with_options
 from sloth.model.commands import name_command
 from sloth.model.options import Options
@@ -109,6 +111,14 @@ def test_our_own_commands_exist_with_their_options(text):
         command.make_context("", [word for word in words if word != "--help"], help_option_names=[])
     except UsageError as error:  # also for what is filled in and no number here
         assert not re.search(r"extra argument.*\(.*\b[a-z]{2,}\b.*\)", error.format_message()), "a sentence, not a command"
+
+
+def test_commands_in_the_assistants_steps_exist():
+    shop = Verdict(name="shop", namespace="shop", severity="unknown", words="")
+    for task in read_tasks():
+        for text in re.findall("`(sloth [^`]+)`", task.explain(shop)):
+            if not text.startswith("sloth kube"):
+                test_our_own_commands_exist_with_their_options(text.partition(" < ")[0])
 
 
 def test_every_verb_of_a_lock_names_a_command():

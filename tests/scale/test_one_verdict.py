@@ -78,6 +78,20 @@ def select_nothing(client, kind, name, namespace):
     client.patch(kind, name, {"spec": {"selector": {"colour": "blue"}}}, namespace)
 
 
+def change_port(client, kind, name, namespace):
+    client.patch(kind, name, [{"op": "replace", "path": "/spec/ports/0/targetPort", "value": 1}], namespace)
+
+
+def refuse_run(client, kind, name, namespace):
+    """Leave a Job as its controller does when a quota refuses the pod."""
+    cron_job = client.get(kind, name, namespace)
+    owner = {"apiVersion": "batch/v1", "kind": "CronJob", "name": name, "uid": cron_job["metadata"]["uid"], "controller": True}
+    spec = {**cron_job["spec"]["jobTemplate"]["spec"], "managedBy": "example.test/nobody"}
+    metadata = {"name": name, "ownerReferences": [owner]}
+    client.create({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}, namespace)
+    client.patch("jobs", name, {"status": {"startTime": "2020-01-01T00:00:00Z"}}, namespace, subresource="status")
+
+
 # The kind of a part and the end of its name -> its faults, each with words that the verdict must have.
 FAULTS = {
     ("deployments", ""): [
@@ -96,9 +110,13 @@ FAULTS = {
         (stop, "StatefulSet {} was scaled to 0"),
         (delete, "StatefulSet {} does not exist"),
     ],
-    ("cronjobs", "-cleanup"): [(fail_run, "the last run of {} failed"), (delete, "CronJob {} does not exist")],
+    ("cronjobs", "-cleanup"): [
+        (fail_run, "the last run of {} failed"),
+        (refuse_run, "a run of {} cannot start"),
+        (delete, "CronJob {} does not exist"),
+    ],
     ("services", ""): [(select_nothing, "Service {} selects none of its pods"), (delete, "Service {} does not exist")],
-    ("services", "-db"): [(delete, "Service {} does not exist")],
+    ("services", "-db"): [(change_port, "Service {} sends to the port 1"), (delete, "Service {} does not exist")],
     ("secrets", "-db"): [(delete, "Secret {} does not exist")],
     ("pvc", "-db"): [(delete, "PersistentVolumeClaim {} does not exist")],
 }
@@ -131,7 +149,7 @@ def is_at_rest(client):
         is_updated = status.get("observedGeneration") == meta["generation"] and status.get("updatedReplicas", 0) == wanted
         if meta["namespace"] in CASES and not (is_counted and is_updated and (wanted or not own)):
             return False
-    return all(job["status"].get("conditions") for job in client.list("jobs", "*"))
+    return all(job["status"].get("conditions") for job in client.list("jobs", "*") if "managedBy" not in job["spec"])
 
 
 @pytest.fixture(scope="module")

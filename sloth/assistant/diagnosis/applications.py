@@ -58,13 +58,21 @@ def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_ro
     Unless the user has reported trouble, the log lines and guesses about a workload that is well are left out.
     """
     well = list_well_parts(verdicts) if is_routine else set()
-    causes = [each for each in found if not (each.subject in well and (each.weight == "suspicion" or each.code in _JUDGED))]
+    causes = [each for each in found if not (each.subject in well and _is_overruled(each))]
     for verdict in reversed(verdicts):
         causes = _subordinate(causes, verdict)
         for fault in reversed(verdict.faults):
             if fault.severity != "unknown":
                 causes = _fold_into_fault(causes, fault, fault.about or Part("Deployment", verdict.namespace, verdict.name))
     return causes
+
+
+def _is_overruled(cause: Cause) -> bool:
+    """The verdict has judged the logs, so a line of a running container is no further fault. A crash may be newer than it."""
+    is_logged = (
+        cause.code != "crash" and bool(cause.evidence) and all(fact.source in ("log", "effect") for fact in cause.evidence)
+    )
+    return cause.weight == "suspicion" or cause.code in _JUDGED or is_logged
 
 
 def _subordinate(causes: Sequence[Cause], verdict: Verdict) -> list[Cause]:

@@ -8,12 +8,13 @@ from dataclasses import dataclass
 
 from sloth.assistant.english.grammar import ASKING, GLUE, compile_words
 from sloth.assistant.english.question_rules import BROKEN
-from sloth.assistant.english.words import simplify
+from sloth.assistant.english.tasks import Task, find_task
+from sloth.assistant.english.words import correct, simplify
 from sloth.health.applications.verdict import Verdict
 
 # The earlier topic wins: `did the backup fail` is about backups.
 _TOPICS = {
-    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?",
+    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?|(?:any|recent|latest|last|show|the) (?:errors|5\\d\\ds)",
     "backups": r"back-?ups?|back(?:ed|ing)? up|snapshots?|restor\w+|(?:my|our) data",
     "certificate": "certs?|certificates?|ssl|tls|https",
     "versions": r"versions?|(?:re)?deploy(?:s|ed|ing)?(?: history)?|(?:last|latest|recent|the|my) deployment|deployment history"
@@ -29,12 +30,16 @@ _ROLES = {
     "worker": "(?:background )?workers?|queues?|background",
     "job": "(?:cron ?)?jobs?|crons?|schedule[ds]?|nightly|tasks?",
     "database": "databases?|dbs?|postgres(?:ql)?|p?sql",
-    "web": "(?:web ?)?sites?|(?:web ?)?apps?|applications?|homepage",
+    "web": "(?:web ?)?sites?|(?:web ?)?apps?|applications?|homepage|customers?|visitors?",
 }
 _FILLERS = (
     f"{GLUE}|{ASKING}|it|its|that|when|who|where|last|latest|newest|recent(?:ly)?|previous|next|today|tonight|yesterday|night"
     "|overnight|morning|week|time|ago|still|yet|ever|run|runs|running|ran|succeed(?:ed)?|successful(?:ly)?|finish(?:ed)?|go|went"
     r"|through|out|use[sd]?|using|often|long|old|expires?|valid|safe|prod|production|(?:any|every)thing|new"
+)
+_OFTEN_MISTYPED = (
+    *("backup", "certificate", "database", "deploy", "deployed", "deployment"),
+    *("migration", "postgres", "restart", "restore", "rollback", "version"),
 )
 _CLUSTER = "cluster|kubernetes|k8s|kubelet|etcd|nodes?|machines?|namespaces?|control plane"
 
@@ -50,11 +55,14 @@ class Recognized:
     role_words: Sequence[str]  # each may also be the name of another object
     unknown: Sequence[str]
     is_about_cluster: bool
+    task: Task | None
 
 
 def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
     """Take names, topics and roles out of the text, and keep the words that remain."""
     rest = re.sub(r"https?://([^\s/:]+)\S*", r"\1", simplify(text).lower())
+    rest = " ".join(correct(word, _OFTEN_MISTYPED) for word in rest.split())
+    task = find_task(rest)
 
     def take(pattern: str) -> list[str]:
         nonlocal rest
@@ -79,6 +87,7 @@ def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
         role_words=[word for words in roles.values() for word in words],
         unknown=[word for word in rest.split() if word != "~"],
         is_about_cluster=is_about_cluster,
+        task=task,
     )
 
 

@@ -12,6 +12,7 @@ from sloth.assistant.applications import describe_applications, list_application
 from sloth.assistant.diagnosis.applications import locate
 from sloth.assistant.english.applications import Recognized, recognize
 from sloth.assistant.english.grammar import LONGEST, Request
+from sloth.assistant.english.words import split_clauses
 from sloth.assistant.intents.complaints import reports_trouble, starts_with_order
 from sloth.assistant.intents.mentions import find_mentions
 from sloth.assistant.intents.question import Question
@@ -25,36 +26,59 @@ _OF_ONE_PART = ("logs", "describe", "top", "why", "pods", "events", "changed", "
 _OF_CLUSTER = ("versions", "backups", "certificates", "changed", "show", "health", "why")
 _CLUSTER_KINDS = ("workers", "jobs", "cronjobs")
 _DEFINITION = re.compile("what (?:is|are) an? ", re.IGNORECASE)
-_TITLES = {"describe": "settings", "top": "CPU and memory", "why": "diagnosis", "processes": "parts"}
+_ASKS = re.compile(r"(?:how|what|where|when|why|which|if|is|are|does|did|will|would|should|(?:do|can) (?:i|we))\b", re.IGNORECASE)
+_SPAN = re.compile(r"\b(?:last|past) (?:(?P<span>\d+) )?(?P<unit>minute|hour|day)s?\b", re.IGNORECASE)
+_ERRORS = re.compile(r"\b(?:errors?|exceptions?|tracebacks?|5\d\ds?)\b", re.IGNORECASE)
+_ANY_APPLICATION = Verdict(name="NAME", namespace="NAMESPACE", severity="unknown", words="")
+_TITLES = {"changed": "changes", "describe": "settings", "top": "CPU and memory", "why": "diagnosis", "processes": "parts"}
 
 
 async def answer_about_applications(question: Question, *, may_guess: bool) -> Answer | None:
     """Return None if the question is about something else. Unless it `may_guess`, all words must be known. Raises SlothError."""
     request, text = question.request, question.text
-    if request.changes or len(text) > LONGEST or starts_with_order(text) or not (may_guess or _is_worth_reading(request, text)):
+    is_order = bool(request.changes or starts_with_order(text))
+    if len(text) > LONGEST or not (may_guess or (not is_order and _is_worth_reading(request, text))):
         return None
     try:
         known = [app for app in await list_applications(question.scope) if request.namespace in ("", "*", app.namespace)]
         found = recognize(text, known)
-        if not known or not await _is_about_application(question, found, known, may_guess=may_guess):
+        if not may_guess and _has_reliable_intent(request):
+            found = replace(found, task=None)
+        if (
+            not known
+            or (is_order and not found.task)
+            or not await _is_about_application(question, found, known, may_guess=may_guess)
+        ):
             return None
     except SlothError:  # the other intents work without the API server, or report its failure
         return None
     is_plural = any(word.endswith("s") for word in found.role_words)
     apps = found.applications or (() if is_plural else _recall(question, known)) or known
+    if found.task and (advice := found.task.explain(apps[0] if len(apps) == 1 else _ANY_APPLICATION)):
+        if is_order and not any(map(_ASKS.match, split_clauses(text))):  # a script must not take advice for a change
+            raise UsageError("assistant/not-understood", "nothing was planned", detail=advice, hint="sloth app")
+        question.notes += (advice,)
+    return await _answer_topic(question, found, apps, may_guess=may_guess)
+
+
+async def _answer_topic(question: Question, found: Recognized, apps: Sequence[Verdict], *, may_guess: bool) -> Answer:
+    request = question.request
     parts = found.processes or [role for role in found.roles if role != "web"]
     processes = [each for app in apps for each in select_processes(app, parts or ["web"])]
-    topic = "why" if may_guess and reports_trouble(text) else _choose_topic(request, found)
+    is_complaint = may_guess and found.topic != "logs" and reports_trouble(question.text)
+    topic = "why" if is_complaint else _choose_topic(request, found)
+    if found.task:
+        topic = "health" if found.task.topic in _OF_ONE_PART and len(processes) != 1 else found.task.topic
     if topic in ("", "summary") or not _fits(topic, processes):
         topic = "processes" if parts else "summary"
-    if may_guess:
+    if may_guess and not (found.task and found.task.text):
         title = " and ".join(parts) if topic == "processes" and parts else _TITLES.get(topic, topic)
         lead = "sloth has no closer answer than" if topic == "summary" else "This is taken as:"
         question.notes += (f"{lead} the {title} of {', '.join(app.name for app in apps)}.",)
     workloads = [locate(each.about) for each in processes]
     if topic in _OF_ONE_PART:
         return await _ask_about_workload(question, topic, workloads)
-    answer = await describe_applications(question.scope, apps, topic, parts)
+    answer = await describe_applications(question.scope, apps, topic, parts, with_commands=not found.task)
     may_mean_cluster = request.words in _CLUSTER_KINDS or not (request.words or found.applications)
     if may_mean_cluster and request.intent in _OF_CLUSTER and not may_guess:
         with suppress(UsageError):  # `which version` may also mean Kubernetes, so both are answered
@@ -89,11 +113,15 @@ async def _is_about_application(question: Question, found: Recognized, known: Se
         has_other_name = unexplained and request.intent and not request.unsure
         means_subject = found.topic in _OF_ONE_PART or re.search(r"\bits?\b", question.text)
         has_other_subject = means_subject and question.subject and not _recall(question, known)
-        if found.topic in ("", "why", "summary", "top") or has_other_name or has_other_subject:
+        has_topic = found.topic not in ("", "why", "summary", "top") or (may_guess and found.task)
+        if not has_topic or (has_other_name and not found.task) or has_other_subject:
             return False
     if is_named and not unexplained:
         return True
-    mentions = await find_mentions(question.scope, " ".join([*unexplained, *(() if is_named else found.role_words)]))
+    is_own_worker = found.task and any(select_processes(app, set(found.roles) & {"worker"}) for app in known)  # not a node
+    mentions = await find_mentions(
+        question.scope, " ".join([*unexplained, *(() if is_named or is_own_worker else found.role_words)])
+    )
     own = {(each.about.namespace, each.about.name) for app in known for each in app.processes}
     others = [each for meanings in mentions.objects for each in meanings if (each.namespace, each.name) not in own]
     return not others and not set(mentions.namespaces).intersection(unexplained)
@@ -102,9 +130,12 @@ async def _is_about_application(question: Question, found: Recognized, known: Se
 def _choose_topic(request: Request, found: Recognized) -> str:
     if found.topic in ("versions", "backups", "certificate", "address"):
         return found.topic
-    # The rules take `uses` for a question about load, and `sent` for a typo of `spent`.
-    is_reliable = request.intent in _OF_ONE_PART and request.intent not in ("why", "top") and not request.is_corrected
-    return request.intent if is_reliable else found.topic
+    return request.intent if _has_reliable_intent(request) else found.topic
+
+
+def _has_reliable_intent(request: Request) -> bool:
+    """The rules take `uses` for a question about load, and `sent` for a typo of `spent`."""
+    return request.intent in _OF_ONE_PART and request.intent not in ("why", "top") and not request.is_corrected
 
 
 def _fits(topic: str, processes: Sequence[Process]) -> bool:
@@ -120,5 +151,9 @@ async def _ask_about_workload(question: Question, intent: str, workloads: Sequen
         summary, hint = f"the question may mean {len(workloads)} workloads", f"name one, such as {workloads[0].name}"
         raise UsageError("assistant/ambiguous-name", summary, detail="\n".join(map(str, workloads)), hint=hint)
     question.remember(workloads[0])
-    question.request = Request(intent, "it", values=question.request.values if question.request.intent == intent else {})
+    values = dict(question.request.values) if question.request.intent == intent else {}
+    if intent == "logs" and not values:
+        span = _SPAN.search(question.text)
+        values = (span.groupdict("1") if span else {}) | ({"errors": "yes"} if _ERRORS.search(question.text) else {})
+    question.request = Request(intent, "it", values=values)
     return await INTENTS[intent](question)

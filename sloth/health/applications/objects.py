@@ -26,9 +26,13 @@ def check_objects(name: str, namespace: Namespace, now: datetime) -> Iterator[Fi
             yield replace(finding, about=about, brief="A part is being deleted")
         elif about.kind == "StatefulSet" and is_database_object(item) and about.name not in namespace.passwords:
             yield report_missing(name, f"Secret {about.name} does not exist")
+        elif about.kind == "PersistentVolumeClaim" and part(item, "status").get("phase") == "Lost":
+            summary = f"the volume of PersistentVolumeClaim {about.name} was deleted"
+            yield replace(report_missing(name, summary), hint=suggest_diagnosis(about))
         elif about.kind == "Service":
             workload = objects.get(replace(about, kind="Deployment")) or objects.get(replace(about, kind="StatefulSet"))
-            if workload and not is_replicated(workload) and (why := _compare(item, workload["spec"]["template"])):
+            why = _compare(item, workload["spec"]["template"]) if workload and not is_replicated(workload) else ""
+            if why := why or _compare_ingress(item, objects.get(replace(about, kind="Ingress"), {})):
                 finding = critical(AREA, name, f"Service {about.name} {why}", suggest_diagnosis(about), code=SERVICE_ASTRAY)
                 yield replace(finding, about=about, brief="A Service leads to no pod")
 
@@ -38,7 +42,21 @@ def _compare(service: Object, template: Object) -> str:
     selector = part(service["spec"], "selector")
     if not selector or not selector.items() <= part(template["metadata"], "labels").items():
         return "selects none of its pods"
-    named = {port.get("name") for container in template["spec"]["containers"] for port in parts(container, "ports")}
-    targets = [port.get("targetPort") for port in parts(service["spec"], "ports")]
-    unknown = [target for target in targets if isinstance(target, str) and target not in named]
+    ports = [port for container in template["spec"]["containers"] for port in parts(container, "ports")]
+    declared = {port.get(key) for port in ports for key in ("name", "containerPort")}
+    targets = [port.get("targetPort", port["port"]) for port in parts(service["spec"], "ports")]
+    # A patch may add a further port, which the pods need not declare.
+    unknown = [target for target in targets if target not in declared and (isinstance(target, str) or len(targets) == 1)]
     return f"sends to the port {unknown[0]}, which its pods do not have" if unknown else ""
+
+
+def _compare_ingress(service: Object, ingress: Object) -> str:
+    """Say which port of the Service the Ingress misses, or return ""."""
+    offered = {port.get(key) for port in parts(service["spec"], "ports") for key in ("name", "port")}
+    paths = [path for rule in parts(part(ingress, "spec"), "rules") for path in parts(part(rule, "http"), "paths")]
+    backends = [part(part(path, "backend"), "service") for path in paths]
+    wanted = [
+        port for each in backends if each.get("name") == service["metadata"]["name"] for port in part(each, "port").values()
+    ]
+    unknown = [port for port in wanted if port not in offered]
+    return f"lacks the port {unknown[0]}, to which its Ingress sends" if unknown else ""

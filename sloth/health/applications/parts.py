@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.pods import CONTAINER, get_container
 from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
-from sloth.applications.streaming import find_idle_replicas
+from sloth.applications.streaming import find_idle_replicas, select_servers
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.rollouts import check_rollout, select_live_pods
 from sloth.health.applications.rule import JOB_FAILED, report_part
@@ -20,6 +20,7 @@ from sloth.kube import ApiError
 from sloth.kube.wire import Object, Request, ok
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.log_lines import LogOptions
+from sloth.kube.workloads.problems import is_problem
 from sloth.kube.workloads.runs import measure_overrun
 from sloth.kube.workloads.verdict import list_looping, list_statuses, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
@@ -36,6 +37,8 @@ _LOG_LINES = 1000
 _LOG_CHARACTERS = 1 << 20  # that are parsed
 # Longer than the assistant's window, so that a worker with a minute between its retries is not reported on and off.
 _ERROR_MINUTES = 15
+_ENDED_RUNS = ("job-failed", "job-complete")
+_STUCK_PODS = ("image-pull", "cannot-start", "unschedulable")
 
 
 def name_part(workload: Map) -> Part:
@@ -76,17 +79,28 @@ class PartObserver:
     def _check_replicas(self, name: str, about: Part) -> Iterator[Finding]:
         pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
         nodes = {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
+        describe = f"sloth kube describe {CLUSTERS} {about.name} --namespace {about.namespace}"
         if not any(is_primary(pod) and read_state(pod).tone == "good" for pod in pods):
             summary = f"the database {about.name} has no ready primary"
             finding = report_part(Severity.CRITICAL, name, about, summary, "is down", code="pods-not-ready")
-            yield replace(finding, hint=f"sloth kube describe {CLUSTERS} {about.name} --namespace {about.namespace}")
+            yield replace(finding, hint=describe)
             return
         try:
-            idle = find_idle_replicas(self._client, self._client.get(CLUSTERS, about.name, about.namespace), pods)
+            database = self._client.get(CLUSTERS, about.name, about.namespace)
+            idle = find_idle_replicas(self._client, database, pods)
         except (ConnectError, KubernetesError) as error:
             summary = f"the replicas of {about.name} could not be checked: {error.summary}"
             yield report_part(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
             return
+        wanted, present = number(part(database, "spec"), "instances"), len(select_servers(database, pods))
+        if wanted > 1 and present - len(idle) == 1:  # a commit waits for one replica
+            summary = f"the database {about.name} takes no writes, because no replica follows its primary"
+            finding = report_part(Severity.CRITICAL, name, about, summary, "takes no writes", code="replica-behind")
+            yield replace(finding, hint=describe)
+        elif present < wanted:
+            summary = f"the database {about.name} has only {present} of its {wanted} servers"
+            finding = report_part(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
+            yield replace(finding, hint=describe)
         for replica, is_stale in idle.items():
             summary = f"the replica {replica} {'cannot catch up with' if is_stale else 'does not follow'} its primary"
             finding = report_part(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
@@ -100,7 +114,7 @@ class PartObserver:
         return sorted(own, key=lambda job: (job["metadata"]["creationTimestamp"], job["metadata"]["name"]))
 
     def _find_last_run(self, cron_job: Map) -> Map | None:
-        ended = [job for job in self.list_runs(cron_job) if read_state(job).code in ("job-failed", "job-complete")]
+        ended = [job for job in self.list_runs(cron_job) if read_state(job).code in _ENDED_RUNS]
         return ended[-1] if ended else None
 
     def _check_runs(self, name: str, cron_job: Map) -> Iterator[Finding]:
@@ -110,11 +124,16 @@ class PartObserver:
             yield report_part(Severity.WARNING, name, about, summary, "hangs", code="job-still-running")
         elif (last := self._find_last_run(cron_job)) and read_state(last).code == "job-complete":
             yield from self._check_logs(name, about, self._list_pods(last))
-        active = [run for run in self.list_runs(cron_job) if read_state(run).tone == "good"]
-        states = [read_state(pod) for run in active for pod in self._list_pods(run)]
-        if stuck := [state for state in states if state.code in ("image-pull", "cannot-start", "unschedulable")]:
-            summary = f"a run of {about.name} cannot start ({stuck[0].words})"
+        active = [run for run in self.list_runs(cron_job) if read_state(run).code not in _ENDED_RUNS]
+        if stuck := [item for run in active for item in (run, *self._list_pods(run)) if self._cannot_start(item)]:
+            summary = f"a run of {about.name} cannot start ({read_state(stuck[0]).words})"
             yield report_part(Severity.WARNING, name, about, summary, "cannot start", code=JOB_FAILED)
+
+    def _cannot_start(self, item: Map) -> bool:
+        """Return whether a Job gets no pod, or a Job's pod does not begin to run."""
+        state = read_state(item, self._now)
+        is_waiting = state.code == "pods-refused" or part(item, "status").get("phase") == "Pending"
+        return state.code in _STUCK_PODS or (is_waiting and is_problem(item, state, self._now))
 
     def _list_pods(self, job: Map) -> list[Object]:
         return [pod for pod in self._pods if (controller(pod) or {}).get("uid") == job["metadata"]["uid"]]

@@ -13,7 +13,7 @@ from sloth.applications.postgres import DATABASE
 from sloth.catalogue.render import LABEL
 from sloth.health.observation import PART_KINDS
 from sloth.kube.threads import together
-from sloth.kube.wire import METADATA, Object
+from sloth.kube.wire import METADATA, Object, Request, loads, ok
 from sloth.kube.workloads.view import part, text
 from sloth.model.finding import Part
 
@@ -80,6 +80,10 @@ def read_namespaces(client: Client, entries: Collection[str]) -> tuple[dict[str,
 
 def _list_labelled(client: Client, kind: str, label: str = LABEL) -> list[Object]:
     resource = f"{kind.lower()}s"
+    if kind == "IngressRouteTCP":  # discovery would cost further round trips
+        request = Request("GET", f"/apis/traefik.io/v1alpha1/{resource}", {"labelSelector": label}, what=f"list {resource}")
+        response = client.send(request)
+        return [] if response.status == 404 else loads(ok(response, request).body)["items"]
     if kind not in ("Secret", "ConfigMap"):
         return client.list(resource, "*", labels=label)
     pages = client.pages(resource, "*", labels=label, accept=METADATA)

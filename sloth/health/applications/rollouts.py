@@ -36,21 +36,24 @@ def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -
     if not is_switching(site, journal):
         return wanted
     images = _list_ready_images(select_live_pods(site, pods))
-    last_good = journal.deploys[-1].get("image", wanted) if journal.unfinished and journal.deploys else wanted
-    return next((image for image in images if image != wanted), wanted if images else last_good)
+    last_good = journal.deploys[-1].get("image", wanted) if journal.deploys else wanted
+    return next((image for image in images if not _is_same(image, wanted)), wanted if images else last_good)
 
 
 def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
     """Yield a finding if the Deployment cannot replace its pods. `pods` are its live pods."""
     image = get_container(deployment)["image"]
-    states = [(pod, read_state(pod, now)) for pod in pods if _get_image(pod) == image]
+    if deployment["spec"].get("paused") and any(not _is_same(_get_image(pod), image) for pod in pods):
+        summary = f"the rollout of version {name_image_version(image)} of Deployment {about.name} is paused"
+        yield report_part(Severity.WARNING, name, about, summary, "has a paused rollout", code=ROLLOUT_FAILING)
+    states = [(pod, read_state(pod, now)) for pod in pods if _is_same(_get_image(pod), image)]
     failures = [state for pod, state in states if is_problem(pod, state, now)]
     if (own := read_state(deployment)).code in ("rollout-failed", "pods-refused"):
         failures.append(own)
     if not failures:
         return
     why, (ready, wanted) = failures[0].summary or failures[0].words, count_pods(deployment)
-    if older := [each for each in _list_ready_images(pods) if each != image]:
+    if older := [each for each in _list_ready_images(pods) if not _is_same(each, image)]:
         version = name_image_version(image)
         summary = (
             f"version {version} of Deployment {about.name} fails ({why}), so version {name_image_version(older[0])} still runs"
@@ -59,6 +62,12 @@ def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Obj
     elif ready >= wanted and failures[0].code != "crash":  # the rules for restarts and for ready pods report the rest
         summary = f"the new pods of Deployment {about.name} do not start ({why})"
         yield report_part(Severity.WARNING, name, about, summary, "cannot start new pods", code=ROLLOUT_FAILING)
+
+
+def _is_same(image: str, other: str) -> bool:
+    """An admission webhook may change the registry in a pod's image, or add its digest."""
+    (name, _, digest), (other_name, _, other_digest) = (each.rpartition("/")[2].partition("@") for each in (image, other))
+    return digest == other_digest if digest and other_digest else name == other_name
 
 
 def _list_ready_images(pods: Sequence[Object]) -> list[str]:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import os
+import sys
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, BinaryIO, NamedTuple
 
 import msgspec
 
 from sloth.errors import StateError
 from sloth.files.folders import folder_exists
-from sloth.files.presence import is_dir, is_file
+from sloth.files.presence import is_file
 from sloth.kube.audit import files
 from sloth.kube.audit.chain import Finding, Mark, Verifier, mark_of
 from sloth.kube.connection import Connection
@@ -34,6 +35,17 @@ class Call(NamedTuple):
     entry: dict[str, Any]
 
 
+class _LogFile(NamedTuple):
+    """A file of the log, with the size that it had when the reading began."""
+
+    path: Path
+    size: int
+    handle: BinaryIO | None = None
+
+    def open(self) -> AbstractContextManager[BinaryIO]:
+        return nullcontext(self.handle) if self.handle else self.path.open("rb")
+
+
 @dataclass(frozen=True, slots=True)
 class Verdict:
     """How many lines were read, the mark of the last good one, and the first that is not as it was written."""
@@ -48,17 +60,15 @@ def verify(folder: Path, anchor: str = "") -> Verdict:
 
     Only what was there when it began is read, so that others may write meanwhile. Raises StateError.
     """
-    paths, size = _snapshot(folder)
-    head = files.read_head(folder) if is_dir(folder) else files.Head()
-    if head is None:
-        return Verdict(0, Mark(), Finding("head", 1, "the file that tells how long the log is cannot be read"))
-    verifier = Verifier(head.before, head.last)
-    anchored = not anchor or anchor == head.before.hash
-    for path in paths:
-        end = size if path.name == files.CURRENT else None
-        anchored = anchored or any(mark and mark.hash == anchor for mark in map(mark_of, _lines(path, end)))
-        verifier.take(path.name, _lines(path, end))
-    finding = verifier.end(paths[-1].name if paths else files.CURRENT)
+    with _snapshot(folder) as (logs, head):
+        if head is None:
+            return Verdict(0, Mark(), Finding("head", 1, "the file that tells how long the log is cannot be read"))
+        verifier = Verifier(head.before, head.last)
+        anchored = not anchor or anchor == head.before.hash
+        for each in logs:
+            anchored = anchored or any(mark and mark.hash == anchor for mark in map(mark_of, _lines(each)))
+            verifier.take(each.path.name, _lines(each))
+    finding = verifier.end(logs[-1].path.name if logs else files.CURRENT)
     if finding is None and not anchored:
         finding = Finding(files.CURRENT, 1, "no line has the recorded hash: the log was replaced")
     return Verdict(verifier.lines, verifier.at, finding)
@@ -117,13 +127,16 @@ def _get_number(line: dict[str, Any]) -> int:
 
 
 def _decode_newest(folder: Path, last_bytes: int) -> Iterator[dict[str, Any]]:
-    paths, size = _snapshot(folder)
-    for path in paths[-1:] if last_bytes else reversed(paths):
-        for line in _read_backwards(path, size if path.name == files.CURRENT else None, last_bytes):
-            try:
-                yield msgspec.json.decode(line, type=dict[str, Any])
-            except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-                continue
+    left = last_bytes or sys.maxsize
+    with _snapshot(folder) as (logs, _):
+        for each in reversed(logs):
+            for line in _read_backwards(each, left):
+                try:
+                    yield msgspec.json.decode(line, type=dict[str, Any])
+                except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+                    continue
+            if (left := left - each.size) <= 0:
+                return
 
 
 def is_about(entry: dict[str, Any], name: str, connection: Connection) -> bool:
@@ -141,38 +154,43 @@ def name_action(entry: dict[str, Any]) -> str:
     return "check by sloth" if entry.get("probe") else str(entry.get("verb", ""))
 
 
-def _snapshot(folder: Path) -> tuple[list[Path], int]:
-    """The files in order, and how much of the current one there is."""
-    try:
-        if not folder_exists(folder):
-            return [], 0
-        with files.locked(folder, shared=True):
-            current = folder / files.CURRENT
-            open_one = [current] if is_file(current) else []
-            return [*files.old_files(folder), *open_one], current.stat().st_size if open_one else 0
-    except OSError as error:
-        raise StateError(
-            "kube/audit-not-read",
-            "cannot read the audit log",
-            detail=str(error),
-            where=str(folder),
-            hint=f"ls -ld {error.filename or folder}",
-        ) from error
+@contextmanager
+def _snapshot(folder: Path) -> Iterator[tuple[list[_LogFile], files.Head | None]]:
+    """Yield the files in order, and the head. The current file is opened under the lock, because a rotation renames it."""
+    with ExitStack() as stack:
+        listed: list[_LogFile] = []
+        head: files.Head | None = files.Head()
+        try:
+            if folder_exists(folder):
+                with files.locked(folder, shared=True):
+                    listed = [_LogFile(path, path.stat().st_size) for path in files.old_files(folder)]
+                    if is_file(current := folder / files.CURRENT):
+                        listed.append(_LogFile(current, current.stat().st_size, stack.enter_context(current.open("rb"))))
+                    head = files.read_head(folder)
+        except OSError as error:
+            raise StateError(
+                "kube/audit-not-read",
+                "cannot read the audit log",
+                detail=str(error),
+                where=str(folder),
+                hint=f"ls -ld {error.filename or folder}",
+            ) from error
+        yield listed, head
 
 
-def _lines(path: Path, size: int | None) -> Iterator[bytes]:
-    with path.open("rb") as file:
-        left = os.fstat(file.fileno()).st_size if size is None else size
+def _lines(log: _LogFile) -> Iterator[bytes]:
+    with log.open() as file:
+        left = log.size - file.seek(0)
         while line := file.readline(left):
             left -= len(line)
             yield line[:-1] if line.endswith(b"\n") else line + b"\n(cut short)"  # never whole, whatever stands in it
 
 
-def _read_backwards(path: Path, size: int | None, last_bytes: int) -> Iterator[bytes]:
+def _read_backwards(log: _LogFile, last_bytes: int) -> Iterator[bytes]:
     """Yield the lines of a file, last first. The text after the last newline is spoiled, because it is no complete line."""
-    with path.open("rb") as file:
-        end = os.fstat(file.fileno()).st_size if size is None else size
-        first, rest = max(0, end - last_bytes) if last_bytes else 0, b"(cut short)"
+    with log.open() as file:
+        end = log.size
+        first, rest = max(0, end - last_bytes), b"(cut short)"
         while end > first:
             start = file.seek(max(first, end - max(_BLOCK_BYTES, len(rest))))
             rest, *lines = (file.read(end - start) + rest).split(b"\n")

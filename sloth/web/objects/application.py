@@ -12,9 +12,11 @@ from sloth.applications.app import PART_OF
 from sloth.applications.deploys import list_deploys
 from sloth.applications.journal import JOURNAL_LABEL, Journal, name_journal, parse_journal
 from sloth.applications.postgres import is_database_object
+from sloth.backup.selection import LABEL as BACKUP_LABEL
 from sloth.catalogue.apply_set import SPACE, set_name
 from sloth.catalogue.render import LABEL
 from sloth.fleet.plans.app_parts import find_app_part
+from sloth.health.addons import name_owning_entry
 from sloth.health.applications.processes import describe_process, list_claims, name_used_database
 from sloth.health.applications.reading import name_entry
 from sloth.health.applications.rollouts import find_serving_image, is_switching
@@ -122,9 +124,15 @@ async def list_readable(client: AsyncClient, kind: str, namespace: str, labels: 
 
 
 def name_applications(objects: ObjectsByKind) -> set[tuple[str, str]]:
-    """Return the name and namespace of each application that has a site, a worker, a job or a database."""
+    """Return the name and namespace of each application that has a site, a worker, a job, a database or kept data."""
     workloads = [item for kind in _WORKLOADS for item in objects[kind] or () if _is_part(item)]
-    return {(name_entry(item), item["metadata"]["namespace"]) for item in workloads}
+    claims = [item for item in objects[_CLAIMS] or () if _holds_application_data(item)]
+    return {(name_entry(item), item["metadata"]["namespace"]) for item in (*workloads, *claims)}
+
+
+def _holds_application_data(claim: Object) -> bool:
+    meta, entry = claim["metadata"], name_owning_entry(claim)
+    return BACKUP_LABEL in meta["labels"] and meta["name"] in (f"{entry}-data", f"{entry}-db")
 
 
 def _is_part(workload: Object) -> bool:

@@ -43,7 +43,7 @@ class Found(NamedTuple):
 
 
 async def find_applications(sources: SourcesDep, scope: ScopeDep) -> list[Found]:
-    """List the applications that have a workload or a verdict, where the caller may list Deployments. Raises SlothError."""
+    """List the applications that have a workload, kept data or a verdict, where the caller may list Deployments."""
     answer = await read_verdicts(sources)
     judged = {(each.name, each.namespace) for each in answer.value.values()} if answer and answer.value else set()
     place = scope.namespace or EVERYWHERE
@@ -137,5 +137,7 @@ async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplicat
             application.version = application.version or verdict.version
             if verdict.urls:  # only the health check knows the port of a cluster that runs on this computer
                 application.addresses = [Address(text=url.removeprefix("https://"), url=url) for url in verdict.urls]
+        elif not application.parts:
+            application.no_verdict = "the application has left the spec, and its data was kept"
         else:
             application.no_verdict = "the last health check did not find this application in the applied spec"

@@ -329,6 +329,14 @@ def test_a_ready_replica_that_does_not_stream_is_reported_and_is_no_copy(copies,
     assert len(copies.list_claims()) == 4
 
 
+def test_a_missing_replica_is_reported_and_no_replica_is_critical(copies):
+    copies.client.patch(DATABASES, "db", {"spec": {"instances": 3}}, how="merge")
+    copies.client.delete("pods", "db-2", grace=0)
+    assert [code for code, _ in report_replicas(copies)] == ["replica-behind"]
+    copies.streams = []
+    assert [code for code, _ in report_replicas(copies)] == ["replica-behind"] * 2
+
+
 def test_no_ready_copy_is_spare_while_the_primary_does_not_respond(copies):
     copies.streams = None
     assert judge(copies) == {"db-1": "serving", "db-2": "serving", "db-3": "serving", "db": "spare"}

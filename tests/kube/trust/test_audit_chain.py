@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.kube.audit.chain import Mark, mark_of
+from sloth.kube.audit.chain import Mark, Verifier, mark_of
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 
@@ -307,3 +307,20 @@ def test_a_line_says_who_it_is():
     assert mark_of(b"") is None
     assert mark_of(json.dumps({"seq": 1, "prev": "0" * 64, "hash": "0" * 64}).encode()) is None
     assert Mark().seq == 0
+
+
+def test_a_rotation_during_a_read_hides_nothing(copy, monkeypatch):
+    folder, take = copy(), Verifier.take
+
+    def rotate_first(*arguments):
+        written(folder, 6, limit=1200)
+        take(*arguments)
+
+    monkeypatch.setattr(Verifier, "take", rotate_first)
+    verdict = verify(folder)
+    assert (verdict.lines, verdict.finding) == (12, None)
+
+
+def test_the_last_bytes_reach_into_older_files(log):
+    assert len(list(entries(log, last_bytes=100_000))) == 12
+    assert 0 < len(list(entries(log, last_bytes=1500))) < 12

@@ -31,8 +31,14 @@ ANSWERS = {
     "Job store-invoices: ": ("did the invoices job run?", "what cron jobs do I have"),
     "sent the receipt": ("show the logs of the mail worker",),
     "Application store (healthy)": ("is my site up?",),
-    "sloth has no closer answer than the summary of store.": ("how many visitors did store get today",),
-    "This is taken as: the database of store.": ("how big is the database",),
+    "sloth has no closer answer than the summary of store.": ("who invented store",),
+    "This is taken as: the database of store.": ("who loves the database",),
+    "has graphs of the requests": ("how many visitors did store get today",),
+    "sloth app psql store -- -c": ("how big is the databse",),
+    "--from cronjob/store-invoices --namespace store": ("run the nightly job now",),
+    "sloth maintain --test": ("how do I get notified when the site goes down",),
+    "next run: 20": ("when does the scheduled job run next",),
+    "This is taken as: the logs of store.": ("any errors in the last hour?",),
     "deployed 1.5.0 → 1.5.1": ("what happened today?",),
 }
 
@@ -83,6 +89,11 @@ def test_question_that_may_mean_the_cluster_gets_both_answers(ask):
 @pytest.mark.parametrize("text", ["restart the site", "don't restart the site", "delete the database", "restore store"])
 def test_order_without_a_workload_is_refused(ask, text):
     assert ask(text)["errors"][0]["code"] in ("assistant/not-understood", "assistant/unknown-name")
+
+
+def test_order_without_a_plan_fails_and_says_how_to_do_it(ask):
+    [error] = ask("restart the worker")["errors"]
+    assert error["summary"] == "nothing was planned" and "`restart store-mail`" in error["detail"]
 
 
 def test_it_means_the_part_that_was_asked_about(ask):

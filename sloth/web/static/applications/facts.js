@@ -14,11 +14,12 @@ export const drawSoft = (text) => html`<span class="soft">${text}</span>`
 export const drawAddress = ({ text, url }) =>
   url ? html`<a href=${url} target="_blank" rel="noopener noreferrer">${text}</a>` : text
 
-/** @param {{verdict: any, no_verdict: string}} application */
-export const drawVerdict = ({ verdict, no_verdict: reason }) =>
-  verdict
-    ? html`<${VerdictWords} verdict=${verdict} />`
-    : html`<span title=${reason}><${Status} tone="neutral">${reason ? "Not checked" : "Checking…"}<//></span>`
+/** @param {{verdict: any, no_verdict: string, parts: unknown[]}} application */
+export function drawVerdict({ verdict, no_verdict: reason, parts }) {
+  if (verdict) return html`<${VerdictWords} verdict=${verdict} />`
+  const words = parts.length ? "Not checked" : "Only data is left"
+  return html`<span title=${reason}><${Status} tone="neutral">${reason ? words : "Checking…"}<//></span>`
+}
 
 /** @param {{deployed: string | null}} application */
 export const drawLastDeploy = ({ deployed }) => (deployed ? html`<${Ago} time=${deployed} />` : drawSoft("unknown"))
