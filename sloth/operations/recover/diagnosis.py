@@ -122,6 +122,8 @@ def _quorum(case: Snapshot) -> list[Problem]:
         restore = f"sloth backup restore --survivor {alive}" if alive else "sloth backup restore"
         if any(is_login_refused(case.view, name) for name in servers):
             restore = REFRESH
+        elif hosts := [name for name in servers if name in case.view.existing_hosts and not case.view.answered(name)]:
+            cause += f"; unless {', '.join(hosts)} can return, first name new hosts in the spec"
         return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command=restore)]
     if servers and not voters and not back and not any(case.view.answered(name) for name in servers):
         if refusing := [name for name in servers if is_login_refused(case.view, name)]:

@@ -69,6 +69,10 @@ def test_forms_keep_what_was_typed(empty_site, page):
     for way in ("Kubeconfig", "Address and token"):
         page.get_by_role("radio", name=way).check()
     expect(page.get_by_label("Token", exact=True)).to_have_value("typed")
+    page.evaluate("history.back()")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("not saved")
+    page.get_by_label("Token", exact=True).fill("typed again")
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_have_count(0)
     page.keyboard.press("Escape")
     expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("not saved")
     check_screen(page, "unsaved-dialog")

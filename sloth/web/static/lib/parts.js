@@ -86,7 +86,7 @@ export function Ago({ time }) {
   return html`<time datetime=${time} title=${formatTime(time)}>${formatAge(time)} ago</time>`
 }
 
-/** A modal dialog, open as long as it is drawn. Escape and a reload warn before they drop typed text.
+/** A modal dialog, open as long as it is drawn. Escape, Back and a reload warn before they drop typed text.
  * @param {{title: string, onClose: () => void, children: unknown}} props */
 export function Dialog({ title, onClose, children }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
@@ -109,6 +109,17 @@ export function Dialog({ title, onClose, children }) {
     addEventListener("beforeunload", hold)
     return () => removeEventListener("beforeunload", hold)
   }, [isTyped])
+  useEffect(() => {
+    const { navigation } = /** @type {{navigation?: EventTarget}} */ (globalThis)
+    /** @param {Event & {navigationType?: string}} event */
+    function hold(event) {
+      if (!isTyped || isWarned || event.navigationType !== "traverse") return
+      event.preventDefault()
+      setWarned(true)
+    }
+    navigation?.addEventListener("navigate", hold)
+    return () => navigation?.removeEventListener("navigate", hold)
+  }, [isTyped, isWarned])
   // At once, not after the next paint: keys that are typed right after the click belong to the dialog.
   useLayoutEffect(() => {
     const opener = document.activeElement
@@ -117,7 +128,7 @@ export function Dialog({ title, onClose, children }) {
   }, [])
   return html`<dialog ref=${dialog} aria-labelledby=${id} onClose=${onClose} onCancel=${warn} onInput=${track}>
     <h2 id=${id}>${title}</h2>
-    ${isWarned && html`<p class="notice warning" role="alert">What you typed is not saved. Press Escape again to close.</p>`}
+    ${isWarned && html`<p class="notice warning" role="alert">What you typed is not saved. Press Escape or Back again to discard it.</p>`}
     ${children}
   </dialog>`
 }
