@@ -26,6 +26,7 @@ _DATABASES = Resource("postgresql.cnpg.io", "v1", "clusters", "Cluster", namespa
 _SUPERSEDED = "sloth.dev/superseded"  # annotation of a Cluster whose data has gone back to a single server
 _PAUSE = 2.0  # seconds
 _FAILOVER_SECONDS = 180.0
+_SWITCHOVER_SECONDS = 90.0
 _START_SECONDS = 600.0  # for which a new PVC may wait for its pod's image
 
 
@@ -123,6 +124,23 @@ def wait_before_drain(names: Collection[str], seconds: float, forced: Collection
 
     if pending := _await_groups(client, is_needed, seconds, say):
         raise refuse_drain(names, {group.name: str(group) for group in pending})
+
+
+def await_switchover(names: Collection[str], seconds: float, client: Client, say: Say) -> None:
+    """Give the operator time to move the primaries off these cordoned nodes. Raises ApiError.
+
+    An eviction of the operator's own pod during a switchover would prolong the outage. After a timeout, the primary's
+    disruption budget still protects the database.
+    """
+    moving: set[str] = set()
+
+    def is_moving(group: Group) -> bool:
+        if group.ready.get(group.primary) in names:
+            moving.add(group.name)
+            return True
+        return group.name in moving and not group.is_complete  # the replicas stream only once the Service has the new primary
+
+    _await_groups(client, is_moving, min(seconds, stretched(_SWITCHOVER_SECONDS)), say)
 
 
 def refuse_drain(names: Collection[str], shortages: Mapping[str, str]) -> KubernetesError:

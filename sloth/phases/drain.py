@@ -148,12 +148,15 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     node that could not be drained.
     """
     from sloth.kube.threads import outcomes
+    from sloth.phases.copies import await_switchover
 
     client.maintenance.wait_for_api(stretched(CONTROL_PLANE_SECONDS))
     raise_failures(nodes, outcomes([partial(guard_files, name, how, client) for name, how in nodes.items()], SlothError), then)
     _wait_for_storage(nodes, then, client, say)
     if why:
         raise_failures(nodes, outcomes([partial(_hold, client, name, why) for name in nodes], SlothError), then)
+        living = {name: how.seconds for name, how in nodes.items() if not how.dead}
+        await_switchover(living, max(living.values(), default=0), client, say)
     client.maintenance.wait_for_leaders(stretched(CONTROL_PLANE_SECONDS))
     raise_failures(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
     return True

@@ -15,7 +15,7 @@ from sloth.model.copies import COPY_OF
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.updates import Updates
-from sloth.phases.copies import wait_before_drain
+from sloth.phases.copies import await_switchover, wait_before_drain
 from sloth.phases.local_volumes import list_volumes
 from sloth.phases.rolling.checks import check_nodes
 from sloth.phases.rolling.overview import NodeSeen, Overview
@@ -49,6 +49,7 @@ def copies(world, storage, monkeypatch):
     monkeypatch.setattr("sloth.phases.addons.Addons.run", lambda _, cluster: _skip(cluster))
     monkeypatch.setattr("sloth.cluster.claims.rebuild._REBUILD_SECONDS", 2.0)
     monkeypatch.setattr("sloth.phases.copies._FAILOVER_SECONDS", 4.0)
+    monkeypatch.setattr("sloth.phases.copies._SWITCHOVER_SECONDS", 8.0)
     return made
 
 
@@ -224,6 +225,18 @@ def test_a_drain_waits_for_the_other_copies(copies, monkeypatch):
     said = []
     wait_before_drain(["work-1"], 60, (), copies.client, said.append)
     assert said == ["waiting up to 60 s: default/db has 2 of 3 copies ready"]
+
+
+def test_nothing_is_evicted_until_the_replicas_follow_the_new_primary(copies, monkeypatch):
+    await_switchover(["work-2"], 60, copies.client, pytest.fail)
+    steps = [
+        lambda: (copies.set_primary("db-1", "db-2"), fail(copies, "db-1")),
+        lambda: copies.set_primary("db-2", "db-2"),
+        lambda: copies.set_ready("pods", "db-1", True),
+    ]
+    act_as_operator(copies, monkeypatch, lambda: steps.pop(0)())
+    await_switchover(["work-1"], 60, copies.client, print)
+    assert not steps
 
 
 @pytest.mark.parametrize("verb", ["drain", "reboot"])
