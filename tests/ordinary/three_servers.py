@@ -238,7 +238,13 @@ class ThreeServers:
         """List the acknowledged rows and uploads that the site does not have."""
         rows, uploads = list(self.writes.rows), list(self.writes.uploads)
         lost = sorted(set(rows) - self.read_rows())
-        return lost + [name for name in uploads if self.request("GET", f"{_PACKAGE}/{name}").decode() != name * 1000]
+        return lost + [name for name in uploads if self._download(name) != name * 1000]
+
+    def _download(self, name: str) -> str:
+        """Gitea counts a download in the database, whose commits can stall during a base backup on a busy machine."""
+        bodies: list[bytes] = []
+        eventually(lambda: bodies.append(self.request("GET", f"{_PACKAGE}/{name}")), 120)
+        return bodies[0].decode()
 
 
 def _repeat(write: Callable[[str], None], stop: threading.Event) -> None:

@@ -12,8 +12,9 @@ from sloth.applications.journal import JOURNAL_LABEL
 from sloth.applications.postgres import DATABASE
 from sloth.catalogue.render import LABEL
 from sloth.health.observation import PART_KINDS
+from sloth.kube import ApiError, Resource
 from sloth.kube.threads import together
-from sloth.kube.wire import METADATA, Object, Request, loads, ok
+from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.view import part, text
 from sloth.model.finding import Part
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 _PART_OF = "app.kubernetes.io/part-of"
+_TCP_ROUTES = Resource("traefik.io", "v1alpha1", "ingressroutetcps", "IngressRouteTCP")  # spares the discovery
 _WORKLOADS = ("Deployment", "StatefulSet", "CronJob")
 
 
@@ -50,11 +52,12 @@ def select_workloads(objects: dict[Part, Object]) -> list[Object]:
 
 def read_namespaces(client: Client, entries: Collection[str]) -> tuple[dict[str, Namespace], list[Object]]:
     """Return the objects by namespace, and all Ingresses of the cluster. Raises SlothError."""
-    kinds = [kind for kind in (*_WORKLOADS, *PART_KINDS) if kind != "Ingress"]
+    kinds = [kind for kind in (*_WORKLOADS, *PART_KINDS) if kind not in ("Ingress", _TCP_ROUTES.kind)]
     lists = [partial(_list_labelled, client, kind) for kind in dict.fromkeys(kinds)]
     *labelled, ingresses, passwords, journals, pods, jobs = together(
         [
             *lists,
+            partial(_list_tcp_routes, client),
             partial(client.list, "ingresses", "*"),
             partial(_list_labelled, client, "Secret", DATABASE),
             partial(client.list, "configmaps", "*", labels=JOURNAL_LABEL),
@@ -80,11 +83,17 @@ def read_namespaces(client: Client, entries: Collection[str]) -> tuple[dict[str,
 
 def _list_labelled(client: Client, kind: str, label: str = LABEL) -> list[Object]:
     resource = f"{kind.lower()}s"
-    if kind == "IngressRouteTCP":  # discovery would cost further round trips
-        request = Request("GET", f"/apis/traefik.io/v1alpha1/{resource}", {"labelSelector": label}, what=f"list {resource}")
-        response = client.send(request)
-        return [] if response.status == 404 else loads(ok(response, request).body)["items"]
     if kind not in ("Secret", "ConfigMap"):
         return client.list(resource, "*", labels=label)
     pages = client.pages(resource, "*", labels=label, accept=METADATA)
     return [{"kind": kind, "metadata": item["metadata"]} for page in pages for item in page.items]
+
+
+def _list_tcp_routes(client: Client) -> list[Object]:
+    """An API server refuses a selector until it has cached a custom kind, which may begin only with this request."""
+    try:
+        return list(filter(name_entry, client.list(_TCP_ROUTES, "*")))
+    except ApiError as error:
+        if error.status != 404:
+            raise
+        return []

@@ -2,6 +2,7 @@
 
 import shutil
 from dataclasses import replace
+from operator import call
 
 import pytest
 
@@ -234,7 +235,7 @@ def test_nothing_is_evicted_until_the_replicas_follow_the_new_primary(copies, mo
         lambda: copies.set_primary("db-2", "db-2"),
         lambda: copies.set_ready("pods", "db-1", True),
     ]
-    act_as_operator(copies, monkeypatch, lambda: steps.pop(0)())
+    act_as_operator(copies, monkeypatch, lambda: call(steps.pop(0)))
     await_switchover(["work-1"], 60, copies.client, print)
     assert not steps
 
