@@ -14,7 +14,7 @@ from sloth.health.applications.verdict import Verdict
 
 # The earlier topic wins: `did the backup fail` is about backups.
 _TOPICS = {
-    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?|(?:any|recent|latest|last|show|the) (?:errors|5\\d\\ds)",
+    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?|(?:any|recent|latest|last|show|the) (?:(?:5(?:\\d\\d|xx) )?errors|5\\d\\ds)",
     "backups": r"back-?ups?|back(?:ed|ing)? up|snapshots?|restor\w+|(?:my|our) data",
     "certificate": "certs?|certificates?|ssl|tls|https",
     "versions": r"versions?|(?:re)?deploy(?:s|ed|ing)?(?: history)?|(?:last|latest|recent|the|my) deployment|deployment history"
@@ -62,7 +62,7 @@ def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
     """Take names, topics and roles out of the text, and keep the words that remain."""
     rest = re.sub(r"https?://([^\s/:]+)\S*", r"\1", simplify(text).lower())
     rest = " ".join(correct(word, _OFTEN_MISTYPED) for word in rest.split())
-    task = find_task(rest)
+    sentence = rest
 
     def take(pattern: str) -> list[str]:
         nonlocal rest
@@ -87,7 +87,7 @@ def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
         role_words=[word for words in roles.values() for word in words],
         unknown=[word for word in rest.split() if word != "~"],
         is_about_cluster=is_about_cluster,
-        task=task,
+        task=find_task(" ".join([sentence, *(process.role for _, process in parts)])),
     )
 
 

@@ -79,7 +79,7 @@
 - words: ["(?:re)?deploy|release|ship", "HOW|^(?:re)?deploy (?!history|logs?|status)\\S+|^redeploy"]
   topic: versions
   text: "`sloth app deploy {name} IMAGE` runs the migration and replaces the pods. If the new version does not start, the old version comes back."
-- words: ["JOB", "^run|^start|manually|by hand|trigger|re-?run|(?:HOW) (?:\\S+ )?(?:run|start)"]
+- words: ["JOB", "^run|^start|right away|manually|by hand|trigger|re-?run|(?:HOW) (?:\\S+ )?(?:run|start)"]
   topic: processes
   text: "To start a run now: `sloth kube create job try --from cronjob/{job} --namespace {namespace}`."
 - words: ["JOB", "HOW|change|add|create|edit|every|time ?zone|twice|disable|remove"]

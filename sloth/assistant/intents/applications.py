@@ -56,7 +56,7 @@ async def answer_about_applications(question: Question, *, may_guess: bool) -> A
     apps = found.applications or (() if is_plural else _recall(question, known)) or known
     if found.task and (advice := found.task.explain(apps[0] if len(apps) == 1 else _ANY_APPLICATION)):
         if is_order and not any(map(_ASKS.match, split_clauses(text))):  # a script must not take advice for a change
-            raise UsageError("assistant/not-understood", "nothing was planned", detail=advice, hint="sloth app")
+            raise UsageError("assistant/not-understood", "nothing was planned", detail=advice, hint="sloth ask help")
         question.notes += (advice,)
     return await _answer_topic(question, found, apps, may_guess=may_guess)
 
@@ -72,7 +72,11 @@ async def _answer_topic(question: Question, found: Recognized, apps: Sequence[Ve
     if topic in ("", "summary") or not _fits(topic, processes):
         topic = "processes" if parts else "summary"
     if may_guess and not (found.task and found.task.text):
-        title = " and ".join(parts) if topic == "processes" and parts else _TITLES.get(topic, topic)
+        title = (
+            " and ".join(dict.fromkeys(each.role for each in processes) or parts)
+            if topic == "processes" and parts
+            else _TITLES.get(topic, topic)
+        )
         lead = "sloth has no closer answer than" if topic == "summary" else "This is taken as:"
         question.notes += (f"{lead} the {title} of {', '.join(app.name for app in apps)}.",)
     workloads = [locate(each.about) for each in processes]

@@ -35,10 +35,13 @@ ANSWERS = {
     "This is taken as: the database of store.": ("who loves the database",),
     "has graphs of the requests": ("how many visitors did store get today",),
     "sloth app psql store -- -c": ("how big is the databse",),
-    "--from cronjob/store-invoices --namespace store": ("run the nightly job now",),
+    "--from cronjob/store-invoices --namespace store": (
+        "run the nightly job now",
+        "can I run invoices right now instead of waiting?",
+    ),
     "sloth maintain --test": ("how do I get notified when the site goes down",),
     "next run: 20": ("when does the scheduled job run next",),
-    "This is taken as: the logs of store.": ("any errors in the last hour?",),
+    "This is taken as: the logs of store.": ("any errors in the last hour?", "any 500 errors today?"),
     "deployed 1.5.0 → 1.5.1": ("what happened today?",),
 }
 
