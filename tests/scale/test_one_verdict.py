@@ -122,12 +122,18 @@ FAULTS = {
 }
 
 
+def overlap(one, other):
+    """Two faults are of the same part, or an edited Service has no workload left to be compared with."""
+    causes = {one[1], other[1]}
+    return one[0] == other[0] or (one[0][1] == other[0][1] and delete in causes and causes & {select_nothing, change_port})
+
+
 def deal_faults(seed):
     """Deal all faults to applications, which get one fault or two of different parts. The first application gets none."""
     dice, hands = random.Random(seed), [[], []]
     faults = [(part, *fault) for part, own in FAULTS.items() for fault in own]
     for fault in dice.sample(faults, len(faults)):
-        if len(hands[-1]) == 2 or (hands[-1] and (hands[-1][0][0] == fault[0] or dice.random() < 0.2)):
+        if len(hands[-1]) == 2 or (hands[-1] and (overlap(hands[-1][0], fault) or dice.random() < 0.2)):
             hands.append([])
         hands[-1].append(fault)
     return {f"shop{number}": hand for number, hand in enumerate(hands)}

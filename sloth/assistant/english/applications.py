@@ -14,7 +14,8 @@ from sloth.health.applications.verdict import Verdict
 
 # The earlier topic wins: `did the backup fail` is about backups.
 _TOPICS = {
-    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?|(?:any|recent|latest|last|show|the) (?:(?:5(?:\\d\\d|xx) )?errors|5\\d\\ds)",
+    "logs": "logs?|logged|logging|output|tracebacks?|exceptions?"
+    r"|(?:any|recent|latest|last|show|the) (?:(?:5(?:\d\d|xx) )?errors|5\d\ds)",
     "backups": r"back-?ups?|back(?:ed|ing)? up|snapshots?|restor\w+|(?:my|our) data",
     "certificate": "certs?|certificates?|ssl|tls|https",
     "versions": r"versions?|(?:re)?deploy(?:s|ed|ing)?(?: history)?|(?:last|latest|recent|the|my) deployment|deployment history"

@@ -19,13 +19,15 @@ from sloth.model.finding import Finding
 def check_objects(name: str, namespace: Namespace, now: datetime) -> Iterator[Finding]:
     """Yield the findings about the objects of the entry `name`."""
     objects = namespace.select(name)
+    kinds = ("StatefulSet", "PersistentVolumeClaim")
+    databases = {about.name for about, item in objects.items() if about.kind in kinds and is_database_object(item)}
+    for database in sorted(databases - namespace.passwords):
+        yield report_missing(name, f"Secret {database} does not exist")
     for about, item in objects.items():
         if "deletionTimestamp" in item["metadata"] and find_problem(item, now):  # a PVC stays only as long as its pod
             summary = f"{about.kind} {about.name} is being deleted"
             finding = critical(AREA, name, summary, suggest_diagnosis(about), code="part-deleting")
             yield replace(finding, about=about, brief="A part is being deleted")
-        elif about.kind == "StatefulSet" and is_database_object(item) and about.name not in namespace.passwords:
-            yield report_missing(name, f"Secret {about.name} does not exist")
         elif about.kind == "PersistentVolumeClaim" and part(item, "status").get("phase") == "Lost":
             summary = f"the volume of PersistentVolumeClaim {about.name} was deleted"
             yield replace(report_missing(name, summary), hint=suggest_diagnosis(about))

@@ -41,7 +41,7 @@ ANSWERS = {
     ),
     "sloth maintain --test": ("how do I get notified when the site goes down",),
     "next run: 20": ("when does the scheduled job run next",),
-    "This is taken as: the logs of store.": ("any errors in the last hour?", "any 500 errors today?"),
+    "lines match": ("any errors in the last hour?", "any 500 errors today?"),
     "deployed 1.5.0 → 1.5.1": ("what happened today?",),
 }
 
