@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from sloth.applications.going_back import read_database
+from sloth.applications.pods import get_container
 from sloth.health.observation import Process
 from sloth.kube.workloads.verdict import count_pods, read_state
-from sloth.kube.workloads.view import Map, parts, text
+from sloth.kube.workloads.view import Map, number, part, parts, text
 from sloth.model.finding import Part
 
 _RUN_WORDS = {"job-failed": "failed", "job-complete": "succeeded"}
@@ -23,11 +24,14 @@ def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) 
     else:
         ready, wanted = count_pods(workload)
         state = f"{ready} of {wanted} ready" if wanted else "no pods"
+        status = part(workload, "status")
+        if workload["kind"] == "Deployment" and number(status, "updatedReplicas") < number(status, "replicas"):
+            state += ", with old pods"
     if workload["kind"] == "StatefulSet":
         role, name = "database", "db"
     elif meta["name"] == application:
         role, name = "web", "web"
-    image = _get_pod_spec(workload)["containers"][0]["image"]
+    image = get_container(dict(spec.get("jobTemplate", workload)))["image"]
     tagged = image.partition("@")[0]
     return Process(
         role=role,

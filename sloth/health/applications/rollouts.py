@@ -27,7 +27,7 @@ def select_live_pods(workload: Object, pods: Sequence[Object]) -> list[Object]:
 
 def is_switching(site: Object, journal: Journal) -> bool:
     """Return whether the site's Deployment may name an image that does not serve."""
-    return bool(journal.unfinished) or health(site).word != "Current"
+    return bool(journal.unfinished) or health(site).word != "Current" or not count_pods(site)[1]
 
 
 def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -> str:
@@ -36,7 +36,9 @@ def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -
     if not is_switching(site, journal):
         return wanted
     images = _list_ready_images(select_live_pods(site, pods))
-    last_good = journal.deploys[-1].get("image", wanted) if journal.deploys else wanted
+    is_rolled_out = conditions(site).get("Progressing", {}).get("reason") == "NewReplicaSetAvailable"
+    has_served = is_rolled_out and count_pods(site)[1] and not journal.unfinished
+    last_good = journal.deploys[-1].get("image", wanted) if journal.deploys and not has_served else wanted
     return next((image for image in images if not _is_same(image, wanted)), wanted if images else last_good)
 
 
@@ -54,10 +56,9 @@ def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Obj
         return
     why, (ready, wanted) = failures[0].summary or failures[0].words, count_pods(deployment)
     if older := [each for each in _list_ready_images(pods) if not _is_same(each, image)]:
-        version = name_image_version(image)
-        summary = (
-            f"version {version} of Deployment {about.name} fails ({why}), so version {name_image_version(older[0])} still runs"
-        )
+        version, former = name_image_version(image), name_image_version(older[0])
+        rest = "its former build" if version == former else f"version {former}"
+        summary = f"version {version} of Deployment {about.name} fails ({why}), so {rest} still runs"
         yield report_part(Severity.WARNING, name, about, summary, f"fails in version {version}", code=ROLLOUT_FAILING)
     elif ready >= wanted and failures[0].code != "crash":  # the rules for restarts and for ready pods report the rest
         summary = f"the new pods of Deployment {about.name} do not start ({why})"
