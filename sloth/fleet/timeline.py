@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from textwrap import shorten
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 from sloth.applications.deploys import list_deploys
 from sloth.applications.journal import JOURNAL_LABEL, parse_journal
@@ -44,6 +44,16 @@ _SUBRESOURCES = {
     "scale": "scaled",
 }
 _NODE_REASONS = ("NodeReady", "NodeNotReady", "NodeSchedulable", "NodeNotSchedulable", "RemovingNode")
+_FORMER_NUMBERS = "deployment.kubernetes.io/revision-history"
+
+
+class _Revision(NamedTuple):
+    """A ReplicaSet or ControllerRevision. Each rollback to a ReplicaSet gives it a further number."""
+
+    created: datetime
+    numbers: list[int]
+    images: list[str]
+    cause: str
 
 
 @dataclass(frozen=True)
@@ -113,19 +123,15 @@ def choose_newest(changes: Iterable[Change], most: int | None = MOST_CHANGES) ->
 
 
 async def read_cluster(client: AsyncClient, namespace: str) -> list[Change]:
-    kept: dict[Key, list[tuple[datetime, int, list[str], str]]] = defaultdict(list)
+    kept: dict[Key, list[_Revision]] = defaultdict(list)
     for kind in ("replicasets", "controllerrevisions"):
         async for item in read_allowed(client, kind, namespace, []):
             meta, owner = item["metadata"], controller(item) or {}
             if owner.get("kind") in WORKLOADS and (at := when(meta.get("creationTimestamp"))):
                 notes, template = part(meta, "annotations"), part(part(part(item, "data") or item, "spec"), "template")
                 number = str(item.get("revision") or notes.get(revisions.NUMBER))
-                revision = (
-                    at,
-                    int(number) if number.isdecimal() else 0,
-                    images(part(template, "spec")),
-                    text(notes, revisions.CAUSE),
-                )
+                numbers = [int(each) for each in (*text(notes, _FORMER_NUMBERS).split(","), number) if each.isdecimal()]
+                revision = _Revision(at, numbers or [0], images(part(template, "spec")), text(notes, revisions.CAUSE))
                 kept[Key(WORKLOADS[owner["kind"]], meta["namespace"], owner["name"])].append(revision)
     events = [each async for each in read_allowed(client, "events", namespace, [], "type=Warning")]
     events = await drop_start_warnings(client, events)
@@ -152,11 +158,13 @@ def _describe_deploys(item: Object) -> Iterator[Change]:
             yield Change(at=at, source="rollout", tone="good", subject=subject, summary=summary, by=deploy.author, about=about)
 
 
-def _describe_rollouts(key: Key, history: list[tuple[datetime, int, list[str], str]]) -> Iterator[Change]:
+def _describe_rollouts(key: Key, history: list[_Revision]) -> Iterator[Change]:
     """A rollback creates nothing, so Kubernetes keeps no time of it: the audit log has it."""
-    for before, (at, number, now, cause) in zip([None, *history], history, strict=False):
-        changed = [_compare_images(old, new) for old, new in zip(before[2] if before else (), now, strict=False) if old != new]
-        summary = f"image {', '.join(changed)}" if changed else "created" if number == 1 else "new revision"
+    by_number = {number: revision.images for revision in history for number in revision.numbers}
+    for at, numbers, now, cause in history:
+        pairs, number = zip(by_number.get(numbers[0] - 1, ()), now, strict=False), numbers[-1]
+        changed = dict.fromkeys(_compare_images(old, new) for old, new in pairs if old != new)
+        summary = f"image {', '.join(changed)}" if changed else "created" if numbers[0] == 1 else "new revision"
         summary += f": {cause}" if cause else ""
         yield Change(
             at=at, source="rollout", tone="good", subject=name_subject(key), summary=summary, about=refer(key), revision=number

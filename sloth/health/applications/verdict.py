@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from sloth.applications.application import name_database
 from sloth.applications.domain import list_domains
 from sloth.catalogue.folder import name_image_version
+from sloth.health.applications.rule import describe_health
 from sloth.health.observation import Observation, Process
 from sloth.health.view import View
 from sloth.model.finding import Finding, Part
@@ -43,6 +44,7 @@ class Verdict:
     parts: list[Part] = field(default_factory=list)  # the workloads that were judged
     at: float = 0  # Unix seconds of the reading
     version: str = ""  # that the site serves; the last deployed version if the site has no ready pod
+    unfinished_version: str = ""  # of a deploy that is running or was killed
     domains: list[str] = field(default_factory=list)
     certificate_expires: float = 0  # Unix seconds; 0 if the site has served no certificate
     processes: list[Process] = field(default_factory=list)  # the site, workers, jobs and database that exist
@@ -61,17 +63,20 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
     causes.sort(key=lambda finding: -finding.severity)
     first = next(iter(causes or own), None)
     severity = worst(finding.severity for finding in own)
+    words = first.brief if first and first.brief else _PLAIN_WORDS.get(severity, "Needs attention")
+    is_superseded = seen.is_deploying and first is not None and first.code == "deploy-failed"
     served = seen.site.visit.certificate if seen.site and seen.site.visit else None
     return Verdict(
         name=name,
         namespace=entry.namespace,
         severity=severity.word,
-        words=first.brief if first and first.brief else _PLAIN_WORDS.get(severity, "Needs attention"),
+        words=describe_health(seen) if is_superseded else words,
         faults=[_describe_fault(cause, own) for cause in causes],
         urls=seen.site.list_urls(view.local_https_port) if seen.site else [],
         parts=list(seen.parts),
         at=view.now,
         version=name_version(seen.image, seen.processes) or view.addons.get(name, ""),
+        unfinished_version=name_version(seen.unfinished_image, ()),
         domains=list(seen.site.domains if seen.site else list_domains(entry.values)),
         certificate_expires=served.expires if served else 0,
         processes=list(seen.processes),

@@ -67,6 +67,7 @@ class RunningApplication(BaseModel):
     namespace: str
     addresses: list[Address]
     version: str = Field(description="The tag of the image that the site serves. Empty if it is not known.")
+    unfinished_version: str = Field(default="", description="The version of a deploy that is running or was killed.")
     deployed: datetime | None = Field(description="The end of the last complete deploy, if it is known.")
     parts: list[ApplicationPart]
     claims: list[str] = Field(description="The application's PVCs, as NAMESPACE/NAME for `sloth volumes restore`.")
@@ -168,6 +169,7 @@ async def describe_application(client: AsyncClient, name: str, namespace: str, o
         namespace=namespace,
         addresses=describe_addresses(route for ingress in own[_INGRESSES] for route in route_ingress(ingress)),
         version="" if pods is None else name_version(find_serving_image(site, journal, pods) if site else "", processes),
+        unfinished_version=name_version(journal.unfinished, ()),
         deployed=datetime.fromtimestamp(journal.finished_at, UTC) if 0 < journal.finished_at < 2**32 else None,  # editable
         parts=[_describe_part(*pair) for pair in zip(processes, (*workloads, *shared), strict=True)],
         claims=sorted(claims),

@@ -111,9 +111,11 @@ async def get_application(sources: SourcesDep, scope: ScopeDep, found: Applicati
 
 
 def _is_outdated(verdict: Verdict, application: RunningApplication) -> bool:
-    """Return whether a part has changed since the health check."""
+    """Return whether a part has changed, or a deploy has begun or ended, since the health check."""
     if not verdict.processes and verdict.severity == "unknown":
         return False
+    if verdict.unfinished_version != application.unfinished_version and "configmaps" not in application.unread:
+        return True
     then = {(each.about.name, each.state, each.image) for each in verdict.processes}
     now = {(each.name, each.state, each.image) for each in application.parts}
     return not now <= then or (now != then and not set(application.unread) - {"versions"})
@@ -126,6 +128,8 @@ async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplicat
     judged = [(verdicts[each.name], each) for each in applications if each.name in verdicts]
     if any(verdict.namespace == each.namespace and _is_outdated(verdict, each) for verdict, each in judged):
         answer = await read_verdicts(sources, is_outdated=True)
+    elif any(verdict.severity == "critical" for verdict, _ in judged):  # a part may have recovered during the check
+        answer = await read_verdicts(sources, urgent=True)
     for application in applications:
         if answer is None:
             lacks_state = "this server does not have the cluster's state"
@@ -138,6 +142,6 @@ async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplicat
             if verdict.urls:  # only the health check knows the port of a cluster that runs on this computer
                 application.addresses = [Address(text=url.removeprefix("https://"), url=url) for url in verdict.urls]
         elif not application.parts:
-            application.no_verdict = "the application has left the spec, and its data was kept"
+            application.no_verdict = "the application was removed, and an entry with the same name finds its data again"
         else:
             application.no_verdict = "the last health check did not find this application in the applied spec"

@@ -47,5 +47,5 @@ export function Overview(view) {
       </table>
       ${unread.length > 0 && html`<p class="soft">You may not list: ${unread.join(", ")}.</p>`}
     </section>
-    ${mayRemove && html`<div><${RunButton} class="danger" cluster=${cluster.id} verb="addons-remove" values=${{ name }}>Remove the application…<//></div>`}`
+    ${mayRemove && (parts.length > 0 || application.verdict) && html`<div><${RunButton} class="danger" cluster=${cluster.id} verb="addons-remove" values=${{ name }}>Remove the application…<//></div>`}`
 }

@@ -35,6 +35,7 @@ function Facts({ cluster, application }) {
   return html`<dl class="application-facts">
     ${addresses.length > 0 && draw("Address", addresses)}
     ${draw("Version", html`<code>${application.version}</code>`)}
+    ${application.unfinished_version && draw("Deploy under way", html`<code>${application.unfinished_version}</code>`)}
     ${draw("Last deploy", drawLastDeploy(application))}
     ${draw("Last backup", drawLastBackup(application))}
   </dl>`
