@@ -21,7 +21,7 @@ from sloth.model.options import Options
 @contextmanager
 def start_demo() -> Iterator[ClusterManager]:
     """The process ends when its input is closed, so also when this one is killed. Raises SlothError."""
-    command = [sys.executable, "-P", "-m", "sloth.testing.demo"]
+    command = [sys.executable, "-P", "-m", "sloth.demo"]
     with (
         tempfile.TemporaryDirectory(prefix="sloth-demo-") as folder,
         subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as process,

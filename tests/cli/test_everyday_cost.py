@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from sloth.demo.server import DemoKube
 from sloth.kube.audit import reading
 from sloth.model.options import Options
 from sloth.operations.audit.actions import show_entries
 from sloth.operations.audit.filters import Wanted
-from sloth.testing.demo.server import DemoKube
 from tools.bench.everyday import open_home, write_deploys
 
 COVERS = (

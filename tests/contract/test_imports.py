@@ -64,7 +64,7 @@ def test_a_planted_violation_is_seen():
 
 # Commands and their views. Everything else must work in a server.
 MAY_USE_STREAMS = re.compile(
-    r"sloth/(cli/|terminal/|testing/demo/__main__|runtime/(command|prompts|report|run_command)\.py|(operations|cluster)/.*(command\w*|table)\.py)"
+    r"sloth/(cli/|terminal/|demo/__main__|runtime/(command|prompts|report|run_command)\.py|(operations|cluster)/.*(command\w*|table)\.py)"
     r"|sloth/micro/(await_job|describe|kept_events|serve|serve_together)\.py"  # programs of their own
 )
 STREAM_NAMES = re.compile(r"print|input|getpass\.getpass|sys\.(__)?std(in|out|err)(__)?")
@@ -81,7 +81,7 @@ TERMINAL_MODULES = (
     "getpass.getpass",
 )
 ALLOWED_STREAMS = {
-    "sloth/testing/demo/runs.py": {"sys.stdout", "sys.stderr"},  # stands in for the command line
+    "sloth/demo/runs.py": {"sys.stdout", "sys.stderr"},  # stands in for the command line
     "sloth/runtime/duration_option.py": {"typer"},  # declares an option
     "sloth/runtime/flags.py": {"typer.models.OptionInfo"},  # declares options
     "sloth/config/load.py": {"sys.stdin"},  # the file name `-`

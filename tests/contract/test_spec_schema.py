@@ -336,7 +336,7 @@ def reads() -> set[str]:
     found: set[str] = set()
     for folder in ("sloth", "providers", "distributions", "addons"):
         for path in (ROOT / folder).rglob("*.py"):
-            if path.relative_to(ROOT).parts[:2] in (("sloth", "config"), ("sloth", "model"), ("sloth", "testing")):
+            if path.relative_to(ROOT).parts[:2] in [("sloth", name) for name in ("config", "model", "demo", "testing")]:
                 continue
             for node in ast.walk(ast.parse(path.read_text("utf-8"))):
                 if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load):

@@ -101,7 +101,8 @@ def test_vendored_files_have_checksums_and_licences(wheel):
 def test_only_the_web_server_imports_its_libraries():
     """Whatever another verb runs is among these modules. The command `ui` is too: it imports its other two when it starts."""
     files = [path.relative_to(ROOT).with_suffix("").parts for path in (ROOT / "sloth").rglob("[!_]*.py")]
-    modules = [".".join(parts) for parts in files if parts[1] not in ("web", "testing", "pulumi")]  # Pulumi's SDK is slow to load
+    skipped = ("web", "demo", "testing", "pulumi")  # Pulumi's SDK is slow to load
+    modules = [".".join(parts) for parts in files if parts[1] not in skipped]
     modules = [name for name in modules if name not in ("sloth.cli.ui_accounts", "sloth.cli.ui_start")]
     with_own_extra = ("sloth.micro.", "sloth.operations.micro.", "sloth.assistant.mcp_server")  # which has some of the same
     modules = [name for name in modules if not name.startswith(with_own_extra)]

@@ -16,7 +16,7 @@ from tests.unit.app.world import ToySession, World
 
 COVERS = ("sloth/operations/scan/actions.py", "sloth/operations/scan/inputs.py", "sloth/operations/scan/nodes.py")
 
-ANSWER = files("sloth.testing.demo").joinpath("node_answer.txt").read_text()
+ANSWER = files("sloth.demo").joinpath("node_answer.txt").read_text()
 
 
 def test_each_node_is_asked_once_and_a_silent_one_is_not_checked(tmp_path, monkeypatch):

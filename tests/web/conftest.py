@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from sloth.demo.server import DemoKube
 from sloth.kube import Client
-from sloth.testing.demo.server import DemoKube
 from sloth.testing.kube import FakeKube
 from tests.web.overview import hurry, record_site, toy_cluster  # noqa: F401
 from tests.web.site import manage, serve

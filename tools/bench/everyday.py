@@ -13,11 +13,11 @@ from urllib.parse import urljoin
 
 import httpx2
 
+from sloth.demo.application import NAME
+from sloth.demo.server import DemoKube
 from sloth.kube.audit import files
 from sloth.kube.audit.chain import START, sealed
 from sloth.kube.audit.own_changes import describe_change, describe_result
-from sloth.testing.demo.application import NAME
-from sloth.testing.demo.server import DemoKube
 from sloth.testing.kube import FakeKube
 from tests.mirrored import newest
 from tests.web.churn import Churn

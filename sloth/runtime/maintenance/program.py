@@ -17,7 +17,7 @@ from sloth.install_hints import PACKAGE, list_libraries
 
 _PACKAGE = Path(__file__).resolve().parents[2]
 _PLUGINS = ("providers", "distributions", "addons", "templates")
-_UNUSED = ("sloth/web/static", "sloth/testing", "sloth/templates/release", "sloth/templates/micro")
+_UNUSED = ("sloth/web/static", "sloth/demo", "sloth/testing", "sloth/templates/release", "sloth/templates/micro")
 _WITHOUT_SDK = "remove `workers` from spec.selfHeal, and give the addon `autoscaler`, if any, the value `address`"
 
 

@@ -19,7 +19,7 @@ class DemoLauncher(Launcher):
     """Starts the simulation instead of the command line."""
 
     def _choose_program(self) -> tuple[str, ...]:
-        return sys.executable, "-P", "-m", "sloth.testing.demo.runs"
+        return sys.executable, "-P", "-m", "sloth.demo.runs"
 
     def _choose_source(self, cluster: str, request: Request) -> Source:
         if cluster != "demo" or request.verb not in SIMULATED_VERBS:

@@ -7,8 +7,8 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
+from sloth.demo.server import DemoKube
 from sloth.kube import Client
-from sloth.testing.demo.server import DemoKube
 from tests.assistant.replay import Replay, call, say
 
 COVERS = ("sloth/cli/ask.py", "sloth/cli/approve.py", "sloth/cli/mcp.py", "sloth/cli/scope.py", "sloth/cli/dialogue.py")

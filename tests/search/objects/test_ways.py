@@ -60,7 +60,7 @@ def list_modules():
     for folder in ("sloth", "providers", "distributions"):
         for path in (ROOT / folder).rglob("*.py"):
             name = path.relative_to(ROOT).as_posix().removeprefix("sloth/").removesuffix(".py")
-            if not name.startswith(("kube/", "testing/")) and writes_objects(path.read_text()):  # the client itself, and fakes
+            if not name.startswith(("kube/", "demo/", "testing/")) and writes_objects(path.read_text()):  # the client and fakes
                 yield name
 
 

@@ -8,10 +8,10 @@ import pytest
 
 from sloth import registry
 from sloth.cluster.up_action import bring_up
+from sloth.demo.server import DemoKube
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet import ClusterManager, Health, KubernetesAgent
 from sloth.model.options import Options
-from sloth.testing.demo.server import DemoKube
 from tests.unit.app import toy
 from tests.unit.app.world import World
 from tests.unit.fleet.world import add_node, in_loop

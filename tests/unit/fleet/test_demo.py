@@ -10,16 +10,16 @@ import pytest
 
 from sloth.analytics.capacity import fail_nodes
 from sloth.analytics.snapshot import build_snapshot
+from sloth.demo import pods, programs, simulation
+from sloth.demo.server import DemoKube
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.request import Request
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.rollout_status import progress
-from sloth.testing.demo import pods, programs, simulation
-from sloth.testing.demo.server import DemoKube
 from sloth.web.demo import start_demo
 
-COVERS = ("sloth/testing/demo", "sloth/web/demo.py", "sloth/kube/wire.py")
+COVERS = ("sloth/demo", "sloth/web/demo.py", "sloth/kube/wire.py")
 
 
 class Demo:
@@ -158,7 +158,7 @@ def test_streams_are_simulated(demo, tmp_path):
 
 
 def test_process_ends_with_its_input_and_imports_no_test_tool():
-    program = "import runpy, sys; runpy.run_module('sloth.testing.demo'); print(*sys.modules)"
+    program = "import runpy, sys; runpy.run_module('sloth.demo'); print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], input="", capture_output=True, text=True, check=True, timeout=120)
     address, modules = done.stdout.splitlines()
     assert json.loads(address)["server"].startswith("http://127.0.0.1:")

@@ -18,7 +18,7 @@ from tests.unit.health.views import healthy_view
 from tests.web.site import code_of
 from tests.web.toys import wait_for
 
-COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploys.py", "sloth/testing/demo/application.py")
+COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploys.py", "sloth/demo/application.py")
 
 C = "/clusters/demo"
 STORE, SITE = f"{C}/applications/store", f"{C}/objects/deployments.apps/store"

@@ -7,10 +7,10 @@ import pytest
 from sloth.assistant.english.applications import recognize
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.assistant.tools.tool import Access
+from sloth.demo.server import DemoKube
 from sloth.fleet.scope import open_scope
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import Client
-from sloth.testing.demo.server import DemoKube
 from sloth.web.routes import ask as routes
 from tests.web.site import manage, serve
 from tests.web.toys import wait_for

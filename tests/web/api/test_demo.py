@@ -2,7 +2,7 @@
 
 from tests.web.overview import await_overview
 
-COVERS = ("sloth/testing/demo",)
+COVERS = ("sloth/demo",)
 
 C = "/clusters/demo"
 

@@ -4,8 +4,8 @@ import re
 
 from playwright.sync_api import expect
 
+from sloth.demo import history
 from sloth.kube import Client
-from sloth.testing.demo import history
 from tests.web.chromium import check_screen
 
 

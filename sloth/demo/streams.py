@@ -9,8 +9,8 @@ import struct
 from collections.abc import Iterator
 from urllib.parse import parse_qsl, urlsplit
 
+from sloth.demo.cluster import Object
 from sloth.kube.streams.remote import CLOSE, STATUS, STDIN, STDOUT
-from sloth.testing.demo.cluster import Object
 from sloth.testing.kube_streams import Wire, describe_exit
 
 _NOTICE = "This shell is simulated: the demo cluster runs no programs. Try `help`.\n"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from sloth.demo.cluster import Cluster, Object
+from sloth.demo.pods import is_ready
 from sloth.testing import kube_logs
-from sloth.testing.demo.cluster import Cluster, Object
-from sloth.testing.demo.pods import is_ready
 
 KEPT_LINES = 300
 _LINES = {

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from sloth.testing.demo.cluster import Cluster, Object, get_condition, read_time
-from sloth.testing.demo.pods import add_labels, create_pod
+from sloth.demo.cluster import Cluster, Object, get_condition, read_time
+from sloth.demo.pods import add_labels, create_pod
 
 _KEPT_JOBS = 3
 

@@ -16,6 +16,12 @@ from sloth.applications.journal import Journal
 from sloth.backup.recent import Recent
 from sloth.backup.state import Row
 from sloth.certificates.file import CertificateFile
+from sloth.demo.application import CERTIFICATE_LIFETIME, CLAIM, DEPLOYS, ENTRY, NAME
+from sloth.demo.certificate import create_certificate
+from sloth.demo.cluster import Object, read_time
+from sloth.demo.history import DISK, measure_disk
+from sloth.demo.record import DemoRecord
+from sloth.demo.shop import MACHINES, Machine
 from sloth.health.addons import judge_applications
 from sloth.health.applications.parts import name_part
 from sloth.health.applications.processes import describe_process
@@ -30,12 +36,6 @@ from sloth.model.node import Lease, Node
 from sloth.model.node import Machine as NodeMachine
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec
-from sloth.testing.demo.application import CERTIFICATE_LIFETIME, CLAIM, DEPLOYS, ENTRY, NAME
-from sloth.testing.demo.certificate import create_certificate
-from sloth.testing.demo.cluster import Object, read_time
-from sloth.testing.demo.history import DISK, measure_disk
-from sloth.testing.demo.record import DemoRecord
-from sloth.testing.demo.shop import MACHINES, Machine
 
 _CERTIFICATE = CertificateFile(name="apiserver", path="/etc/kubernetes/pki/apiserver.crt")
 _SERVERS = [each for each in MACHINES if each.role == "control-plane"]

@@ -10,9 +10,9 @@ import time
 from dataclasses import replace
 from urllib.parse import parse_qsl, urlsplit
 
+from sloth.demo import application, history, metrics, security, simulation, streams
+from sloth.demo.record import DemoRecord
 from sloth.testing import kube_streams
-from sloth.testing.demo import application, history, metrics, security, simulation, streams
-from sloth.testing.demo.record import DemoRecord
 from sloth.testing.kube import FakeKube
 from sloth.testing.kube_serve import Asked, Reply, reply
 
@@ -63,7 +63,7 @@ class DemoKube(FakeKube):
         if user and (document := self._find_document(method, parts.path, body)):
             return Reply(200, json.dumps(document).encode(), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/probe":
-            from sloth.testing.demo import machines  # the health rules would delay the start
+            from sloth.demo import machines  # the health rules would delay the start
 
             with self.cluster.lock:
                 kinds = ("Deployment", "StatefulSet", "CronJob", "Pod")

@@ -19,11 +19,11 @@ from sloth.applications.marker import AT, AUTHOR, WORKLOADS, Configuration
 from sloth.catalogue.apply_set import SPACE, set_name
 from sloth.catalogue.folder import APP
 from sloth.catalogue.render import in_namespace, labelled
+from sloth.demo.certificate import create_certificate
+from sloth.demo.shop import REGISTRY, Object, describe
 from sloth.kube.applying.history import Note, noted, selector
 from sloth.kube.applying.plan import ApplySet
 from sloth.model.spec import AddonSpec
-from sloth.testing.demo.certificate import create_certificate
-from sloth.testing.demo.shop import REGISTRY, Object, describe
 
 NAME = "store"
 CLAIM = f"{NAME}/{NAME}-db"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
+from sloth.demo.cluster import Cluster, Object, get_condition
 from sloth.kube.workloads.quantity import quantity
-from sloth.testing.demo.cluster import Cluster, Object, get_condition
 
 MOST_PODS = 200  # whatever `replicas` says, the demo stays small
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
+from sloth.demo.cluster import Cluster, Object, digest, get_condition, read_time
+from sloth.demo.pods import add_labels, create_pod, delete_pod, is_ready, is_terminating
 from sloth.kube.workloads.revisions import CAUSE, HASH, NUMBER
-from sloth.testing.demo.cluster import Cluster, Object, digest, get_condition, read_time
-from sloth.testing.demo.pods import add_labels, create_pod, delete_pod, is_ready, is_terminating
 
 
 def sync_replica_set(cluster: Cluster, replica_set: Object) -> None:

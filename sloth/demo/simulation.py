@@ -8,9 +8,9 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
+from sloth.demo import application, deployments, jobs, kubelet, pods, programs, services, sets, shop
+from sloth.demo.cluster import Cluster, Object
 from sloth.errors import SlothError
-from sloth.testing.demo import application, deployments, jobs, kubelet, pods, programs, services, sets, shop
-from sloth.testing.demo.cluster import Cluster, Object
 from sloth.testing.kube_patch import Refused
 
 KEPT_CHANGES, KEPT_EVENTS = 1000, 400

@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 import zlib
 
-from sloth.testing.demo import programs
-from sloth.testing.demo.cluster import Cluster, Object
-from sloth.testing.demo.pods import is_terminating
+from sloth.demo import programs
+from sloth.demo.cluster import Cluster, Object
+from sloth.demo.pods import is_terminating
 
 _IN_REGISTRY = re.compile(r"([\w.-]+(:\d+)?/)*[\w.-]+(:(latest|stable|alpine|v?\d+(\.\d+){0,2}(-alpine|-slim|-trixie)?))?")
 _STEP = 0.8  # seconds to create a container, to become ready, or to stop

@@ -1,4 +1,4 @@
-"""`python -m sloth.testing.demo.runs WORDS…`: the demo's stand-in for `upgrade`, `backup` and `certs rotate`.
+"""`python -m sloth.demo.runs WORDS…`: the demo's stand-in for `upgrade`, `backup` and `certs rotate`.
 
 It prints the events and the result of the command line. Drains are sloth's own, on the simulated cluster; other steps only wait.
 """
@@ -16,6 +16,7 @@ from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from sloth.demo.shop import MACHINES, NEXT_VERSION
 from sloth.errors import Interrupted, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
 from sloth.kube import Client, Connection
@@ -23,7 +24,6 @@ from sloth.kube.wire import Object, Request
 from sloth.model.event import Event, Kind
 from sloth.model.user import CONFIRMED
 from sloth.phases import drain
-from sloth.testing.demo.shop import MACHINES, NEXT_VERSION
 
 _STEP_SECONDS = 0.8
 _DRAIN_RULES = replace(drain.rules(drain.SECONDS), again=2)

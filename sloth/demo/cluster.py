@@ -12,9 +12,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
+from sloth.demo import admission, metrics
 from sloth.kube.resource import Resource
 from sloth.testing import kube_patch
-from sloth.testing.demo import admission, metrics
 from sloth.testing.kube_state import Key, State
 
 Object = dict[str, Any]

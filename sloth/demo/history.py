@@ -13,9 +13,9 @@ from typing import Any
 from sloth.analytics.history import DAY, HOUR
 from sloth.applications.app import PART_OF
 from sloth.applications.domain import name_in_traefik
+from sloth.demo.metrics import estimate_usage
+from sloth.demo.shop import MACHINES, Machine
 from sloth.kube.workloads.quantity import quantity
-from sloth.testing.demo.metrics import estimate_usage
-from sloth.testing.demo.shop import MACHINES, Machine
 
 Object = dict[str, Any]
 _DAYS, _MIB = 28, 1024  # sizes are in KiB

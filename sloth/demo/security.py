@@ -7,9 +7,9 @@ import re
 from dataclasses import asdict
 from importlib.resources import files
 
+from sloth.demo.cluster import Cluster
+from sloth.demo.shop import MACHINES
 from sloth.model.cis import CisLayout
-from sloth.testing.demo.cluster import Cluster
-from sloth.testing.demo.shop import MACHINES
 from sloth.testing.kube_serve import Reply
 
 _JSON = {"Content-Type": "application/json"}

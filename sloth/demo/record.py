@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 
-from sloth.testing.demo.application import CLAIM
-from sloth.testing.demo.cluster import Object
-from sloth.testing.demo.shop import NEXT_VERSION, VERSION
+from sloth.demo.application import CLAIM
+from sloth.demo.cluster import Object
+from sloth.demo.shop import NEXT_VERSION, VERSION
 
 _BYTES_PER_KEY = 9000
 

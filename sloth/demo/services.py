@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import math
 
+from sloth.demo.cluster import Cluster, Object, digest, refer_to
+from sloth.demo.pods import is_ready
+from sloth.demo.shop import describe_workload
 from sloth.kube.workloads.listing import selects
-from sloth.testing.demo.cluster import Cluster, Object, digest, refer_to
-from sloth.testing.demo.pods import is_ready
-from sloth.testing.demo.shop import describe_workload
 
 
 def _select_pods(cluster: Cluster, owner: Object, selector: Object) -> list[Object]:

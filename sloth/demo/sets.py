@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from sloth.demo.cluster import Cluster, Object, digest
+from sloth.demo.pods import MOST_PODS, add_labels, create_pod, delete_pod, find_mismatch, is_ready
 from sloth.kube.workloads.revisions import CAUSE
-from sloth.testing.demo.cluster import Cluster, Object, digest
-from sloth.testing.demo.pods import MOST_PODS, add_labels, create_pod, delete_pod, find_mismatch, is_ready
 
 _HASH = "controller-revision-hash"
 
