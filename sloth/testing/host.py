@@ -21,10 +21,24 @@ from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
-from sloth.testing.transport import Unexpected, command
 
 Handler = Callable[["FakeHost", re.Match[str]], "str | int | Result | None"]
 _dump = lru_cache(maxsize=4096)(json.dumps)  # each step saves all earlier files and commands again
+
+
+class Unexpected(AssertionError):
+    """A fake got a call that the test did not expect."""
+
+
+def command(step: Step) -> str:
+    """The shell text of a step; the path for files."""
+    match step:
+        case Ask() | Do():
+            return step.run
+        case Wait():
+            return step.until
+        case Put() | Upload():
+            return step.path
 
 
 @dataclass

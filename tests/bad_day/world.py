@@ -29,7 +29,7 @@ from sloth.ssh import session as ssh
 from sloth.ssh.keys import bare, parse
 from sloth.ssh.silent import SilentNodes
 from sloth.testing import FakeMachines
-from sloth.testing.transport import Unexpected
+from sloth.testing.host import Unexpected
 from tests.bad_day import toy
 from tests.bad_day.api import Api
 from tests.kube.addons.toy import only_hello

@@ -30,7 +30,7 @@ from sloth.model.step import Result, Step
 from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
 from sloth.phases.plan import plan
-from sloth.testing.state import MemoryState
+from tests.fakes.state import MemoryState
 
 
 def docker(*words: str, stdin: bytes | None = None, check: bool = True, timeout: float = 120) -> str:

@@ -34,8 +34,8 @@ from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
 from sloth.model.step import Result, Step
 from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
-from sloth.testing.state import MemoryState
 from tests import tools
+from tests.fakes.state import MemoryState
 from tests.lab.mesh_lab import Bare, LogIn
 
 ROUTER = "198.51.100.1"

@@ -21,7 +21,7 @@ from sloth.mesh.layout import OWN
 from sloth.model.step import Ask, Do, Put, Result, Step
 from sloth.phases.stamp import FOLDER as STAMPS
 from sloth.testing import FakeHost
-from sloth.testing.transport import Unexpected, command
+from sloth.testing.host import Unexpected, command
 from tests.mirrored import newest
 from tests.scale.api import Api
 from tests.unit.app import toy_state

@@ -29,7 +29,7 @@ from sloth.phases.connect import Connect
 from sloth.phases.mesh import Mesh, view_of
 from sloth.phases.stamp import digest
 from sloth.testing.machines import FakeMachines
-from sloth.testing.state import MemoryState
+from tests.fakes.state import MemoryState
 
 _FILES = "f" * 64  # the fact `mesh.files`
 _ANSWERS = {"read the node's public mesh key": "new-key", "list peers": UNCHANGED, "test mesh peers": "end"}

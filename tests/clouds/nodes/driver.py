@@ -35,8 +35,8 @@ from sloth.runtime import api_transport
 from sloth.ssh import session
 from sloth.ssh.silent import SilentNodes
 from sloth.state.in_files import StateFile
+from sloth.testing.host import Unexpected
 from sloth.testing.kube import TOKEN
-from sloth.testing.transport import Unexpected
 from tests.clouds.nodes.shop import FIREWALL, HERE, SERVERS
 from tests.clouds.runs import driver
 from tests.managed.services.fence import fenced

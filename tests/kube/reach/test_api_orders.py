@@ -20,7 +20,9 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.operations.nodes.phase_cordon import Cordon, Uncordon
 from sloth.runtime.api_transport import KubeTransport
-from sloth.testing import FakeMachines, FakeTransport, MemoryState
+from sloth.testing import FakeMachines
+from tests.fakes.state import MemoryState
+from tests.fakes.transport import FakeTransport
 
 COVERS = ("sloth/operations/nodes/phase_cordon.py",)
 

@@ -29,8 +29,8 @@ from sloth.operations.upgrade.actions import apply_upgrade, show_plan
 from sloth.operations.upgrade.flow import apply
 from sloth.phases.rolling.batches import Pace, choose_pace
 from sloth.phases.tools import Tools
-from sloth.testing import MemoryState
 from tests.answers import answer_questions
+from tests.fakes.state import MemoryState
 from tests.unit.app.toy import ADMIN
 from tests.unit.app.toy_api import answered
 from tests.unit.app.toy_upgrade import NEW, NODE, OLD, UpgradableToy

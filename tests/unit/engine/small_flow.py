@@ -22,7 +22,8 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Do, Put, Result, Script, Wait
-from sloth.testing import FakeHost, FakeHosts, FakeMachines, MemoryState
+from sloth.testing import FakeHost, FakeHosts, FakeMachines
+from tests.fakes.state import MemoryState
 
 NAMES = ("cp-1", "work-1", "work-2")
 

@@ -12,7 +12,7 @@ from sloth.errors import Interrupted, KubernetesError, UsageError
 from sloth.model.node import Login
 from sloth.model.phase import Api, UseLogins
 from sloth.model.secret import Secret
-from sloth.testing import MemoryState
+from tests.fakes.state import MemoryState
 from tests.unit.phases.orders import cluster
 
 START = cluster("cp-1", "work-1", joined=("cp-1",))

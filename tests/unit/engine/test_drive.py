@@ -12,7 +12,7 @@ from sloth.model.event import Event
 from sloth.model.node import Login
 from sloth.model.secret import MASK, mask
 from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Wait
-from sloth.testing import FakeNode, FakeTransport
+from tests.fakes.transport import FakeNode, FakeTransport
 
 
 class Drive:

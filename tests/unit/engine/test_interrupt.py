@@ -16,7 +16,7 @@ from sloth.engine.fan_out import fan_out
 from sloth.engine.journal import find_interrupted_run, read
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted
-from sloth.testing import MemoryState
+from tests.fakes.state import MemoryState
 from tests.unit.engine import small_flow
 from tests.unit.engine.test_kill import ROOT
 

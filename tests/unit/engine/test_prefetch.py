@@ -12,7 +12,7 @@ from sloth.errors import KubernetesError
 from sloth.kube.threads import sleep, together
 from sloth.model.node import Login
 from sloth.model.phase import Api, Prefetch, UseLogins
-from sloth.testing import MemoryState
+from tests.fakes.state import MemoryState
 from tests.unit.engine.test_api_requests import START, Session
 
 LATE = Api(title="read", node="cp-1", servers=START.nodes[:1], work=lambda *_: "late", changes=False, inputs="a")

@@ -17,7 +17,9 @@ from sloth.model.phase import ChoosePlacements, PhaseRun
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.testing import FakeMachines, FakeTransport, MemoryState
+from sloth.testing import FakeMachines
+from tests.fakes.state import MemoryState
+from tests.fakes.transport import FakeTransport
 
 
 class Choosing(FakeMachines):

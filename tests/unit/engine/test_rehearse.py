@@ -29,7 +29,9 @@ from sloth.model.plan import Action, MachineChange, MachineRequest, Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
-from sloth.testing import FakeMachines, FakeTransport, MemoryState
+from sloth.testing import FakeMachines
+from tests.fakes.state import MemoryState
+from tests.fakes.transport import FakeTransport
 from tests.unit.engine import small_flow
 from tests.unit.engine.shells import execute
 from tests.unit.engine.test_shell import OWNER

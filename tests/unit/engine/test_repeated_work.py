@@ -24,7 +24,7 @@ from sloth.phases import stamp
 from sloth.phases.connect import Connect
 from sloth.phases.mesh import Mesh
 from sloth.terminal import json_view
-from sloth.testing.state import MemoryState
+from tests.fakes.state import MemoryState
 from tests.unit.phases.driving import cluster, node
 from tools.bench.mesh_growth import measure_change
 

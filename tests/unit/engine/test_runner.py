@@ -33,7 +33,9 @@ from sloth.model.plan import MachineRequest, Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Do, Result, Script
-from sloth.testing import FakeMachines, FakeTransport, MemoryState
+from sloth.testing import FakeMachines
+from tests.fakes.state import MemoryState
+from tests.fakes.transport import FakeTransport
 
 Body = Callable[[Cluster], PhaseRun]
 

@@ -1,1 +1,1 @@
-COVERS = ("sloth/testing",)
+COVERS = ("sloth/testing", "tests/fakes")

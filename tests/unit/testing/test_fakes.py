@@ -14,7 +14,9 @@ from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.secret import Secret, known_values
 from sloth.model.step import Ask, Do, Put, Result, Script, Upload, Wait
-from sloth.testing import FakeHost, FakeHosts, FakeMachines, FakeTransport, MemoryState, Unexpected, compare, rehearse
+from sloth.testing import FakeHost, FakeHosts, FakeMachines, Unexpected, rehearse
+from tests.fakes.state import MemoryState
+from tests.fakes.transport import FakeTransport
 
 LOGIN = Login(node="n1", address="192.0.2.1")
 
@@ -174,16 +176,6 @@ def test_state_keeps_revisions_and_its_lock(tmp_path: Path) -> None:
     memory.save(Record(cluster="c"))
     memory.delete()
     assert memory.load() is None
-
-
-def test_golden_files(tmp_path: Path) -> None:
-    path = tmp_path / "new" / "file.txt"
-    with pytest.raises(AssertionError, match="--update-golden"):
-        compare(path, "a\nb\n")
-    compare(path, "a\nb\n", update=True)
-    compare(path, "a\nb\n")
-    with pytest.raises(AssertionError, match=r"\+c"):
-        compare(path, "a\nc\n")
 
 
 def test_a_script_can_be_looked_at() -> None:

@@ -41,7 +41,7 @@ class MemoryState:
         self._owner = ""
         self.saves = 0
         if file is not None and file.is_file():
-            self._record = pickle.loads(file.read_bytes())  # noqa: S301  the test wrote it itself
+            self._record = pickle.loads(file.read_bytes())
 
     def load(self) -> Record | None:
         return self._record

@@ -11,24 +11,10 @@ from dataclasses import dataclass, field
 from sloth.engine.shell import failed
 from sloth.errors import ConnectError
 from sloth.model.node import Login
-from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
+from sloth.model.step import Do, Put, Result, Step, Upload
+from sloth.testing.host import Unexpected, command
 
 Answer = Result | str | Callable[[Step], Result | str]
-
-
-class Unexpected(AssertionError):
-    """A fake got a call that the test did not expect."""
-
-
-def command(step: Step) -> str:
-    """The shell text of a step; the path for files."""
-    match step:
-        case Ask() | Do():
-            return step.run
-        case Wait():
-            return step.until
-        case Put() | Upload():
-            return step.path
 
 
 @dataclass

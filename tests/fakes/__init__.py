@@ -1,0 +1,1 @@
+"""Fakes that only sloth's own tests and benchmarks use. Those for users and plugin authors are in `sloth.testing`."""
