@@ -42,7 +42,7 @@ _NOTE = "/etc/sloth/kubeadm/authorities"
 
 
 def has(node: Node, rotation: Rotation) -> Script[bool]:
-    ask = Ask(title="read its authorities", run=f"cat {_NOTE} 2>/dev/null", check=False)
+    ask = Ask(title="read the node's CAs", run=f"cat {_NOTE} 2>/dev/null", check=False)
     return (yield from run_step(ask)).out.strip() == rotation.mark
 
 
@@ -90,7 +90,7 @@ def _server(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
 
 def _renew() -> Do:
     return Do(
-        title="sign with the new authorities",
+        title="sign with the new CAs",
         run=f"kubeadm certs renew all --config {CONFIG} >/dev/null",
         timeout=120.0,
         hint="kubeadm certs check-expiration",

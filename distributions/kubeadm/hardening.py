@@ -62,7 +62,7 @@ def removal(node: Node, cluster: Cluster) -> list[Step]:
     if not (cluster.record.hardening and node.is_control_plane):
         return []
     give_back = Do(
-        title="give etcd's folder back",
+        title="restore the owner of etcd's directory",
         unless=f"! [ -s {_FORMER_OWNER} ] || ! [ -d {_ETCD_DATA} ]",
         run=f'read -r owner mode <{_FORMER_OWNER} && chown "$owner" {_ETCD_DATA} && chmod "$mode" {_ETCD_DATA}',
         hint="sloth down",

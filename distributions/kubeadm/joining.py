@@ -45,7 +45,7 @@ _KUBELET_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 AS_KUBELET = "--kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
 # kubeadm creates it only on control-plane nodes. Without it, the kubelet logs an error every second.
 _CREATE_MANIFEST_FOLDER = Do(
-    title="create the folder of static pods",
+    title="create the directory of static pods",
     unless="test -d /etc/kubernetes/manifests",
     run="install -d -m 700 /etc/kubernetes/manifests",
     hint="ls -l /etc/kubernetes",

@@ -20,7 +20,7 @@ def read_keys() -> Script[TokenKeys]:
         [
             Ask(title="read the trusted keys", run=f"cat {_PUBLIC}"),
             Ask(title="read which key signs", run=f"openssl pkey -in {_PRIVATE} -pubout"),
-            Ask(title="check that they are loaded", run=f"test ! -e {_RESTART_DUE}", check=False),
+            Ask(title="check that the keys are loaded", run=f"test ! -e {_RESTART_DUE}", check=False),
         ]
     )
     return TokenKeys.parse(trusted=trusted.out, signer=signer.out, is_loaded=loaded.ok)
@@ -32,9 +32,9 @@ def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None) -> Scrip
     if key:
         files.append(Put(path=_PRIVATE, content=key, mode=0o600))
     yield [
-        Do(title="note that a restart is due", run=f"mkdir -p /run/sloth && touch {_RESTART_DUE}"),
+        Do(title="record that a restart is due", run=f"mkdir -p /run/sloth && touch {_RESTART_DUE}"),
         *files,
         *restart("kube-apiserver", node),
         *restart("kube-controller-manager", node),
-        Do(title="note the restart", run=f"rm -f {_RESTART_DUE}"),
+        Do(title="record the restart", run=f"rm -f {_RESTART_DUE}"),
     ]

@@ -34,7 +34,7 @@ def set_aside_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
 def keep_copy_step(state: NodeState, node: Node, cluster: Cluster, *, before: str = "true") -> Do:
     """Copy the node's state aside after the shell command `before`, once for each restore."""
     return Do(
-        title="keep a copy of etcd's data",
+        title="save etcd's current data",
         run=aside_text(state, f"{before} && keep_copy {quote(_generation(cluster))}"),
         hint=f"sloth ssh {node.name} -- df -h",
     )

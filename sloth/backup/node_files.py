@@ -100,7 +100,7 @@ def server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
     return [
         *note_paths("backup", node, [f"{UNITS}/{_SERVER}"]),
         *_serving_steps(node, keys),
-        *_unit_steps(_SERVER, _server_unit(node, mesh), "serve copies of volumes to the control plane"),
+        *_unit_steps(_SERVER, _server_unit(node, mesh), "serve volume data to the control plane"),
     ]
 
 
@@ -109,7 +109,7 @@ def serve_once_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
     return [
         *_serving_steps(node, keys),
         Put(path=f"/run/systemd/system/{_SERVER}", content=_server_unit(node, mesh), then=_RELOAD),
-        Do(title="serve copies of volumes for this backup", run=f"systemctl start {_SERVER}"),
+        Do(title="serve volume data for this backup", run=f"systemctl start {_SERVER}"),
     ]
 
 
@@ -131,7 +131,7 @@ def public_key_steps(keys: Keys) -> list[Step]:
 
 def ask_for_server() -> Ask:
     """Ask whether a node serves volumes."""
-    return Ask(title="check whether it serves volumes", run=f"test -e {UNITS}/{_SERVER}", check=False)
+    return Ask(title="check whether the node serves volume data", run=f"test -e {UNITS}/{_SERVER}", check=False)
 
 
 def revoke_steps() -> list[Step]:
@@ -141,7 +141,7 @@ def revoke_steps() -> list[Step]:
         Do(title="remove the old backup key", run=f"rm -f {SIGNING_KEY} {_SIGNER} {CERTIFICATE}"),
         Do(title="stop a running backup", unless=f"[ ! -e {UNITS}/{service} ]", run=f"systemctl stop {service}", timeout=240),
         Do(
-            title="stop a base backup",
+            title="stop a full backup of a database",
             unless=f"[ ! -e {RUN}/wal ]",
             run=f"systemctl stop {_BASE_UNIT} 2>/dev/null || true",
             timeout=240,
@@ -171,7 +171,7 @@ def shipper_steps(node: Node, cluster: str, kubectl: str, etcd_flags: str) -> li
         *note_paths(WAL_UNIT, node, [f"{UNITS}/{service}", f"{UNITS}/{timer}"]),
         Put(path=f"{OWN}/ship", content=program, mode=0o700),
         Put(path=f"{UNITS}/{service}", content=fill(f"wal/{service}"), then=_RELOAD),
-        *_unit_steps(timer, fill(f"wal/{timer}"), "start the timer that ships the log of databases"),
+        *_unit_steps(timer, fill(f"wal/{timer}"), "start the timer that ships WAL"),
     ]
 
 

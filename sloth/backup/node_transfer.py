@@ -52,7 +52,7 @@ def ask_for_full_disk() -> Ask:
     """Prints `full` if a full or read-only disk would make `install_steps` fail."""
     has_room = f"""[ -w /var/lib ] && [ "$(($(stat -f -c '%f * %S' /var/lib) / 1048576))" -ge {_APT_MIB} ]"""
     run = f"command -v age >/dev/null && command -v zstd >/dev/null || {{ {has_room}; }} || echo full"
-    return Ask(title="look for room for programs", run=run)
+    return Ask(title="check the free space for age and zstd", run=run)
 
 
 def discard_step(path: str, fingerprint: str) -> Do:

@@ -52,7 +52,9 @@ def check_route(route: Route) -> Script[str]:
     """Return why the node does not reach the place; "" if it does."""
     if route.sending is None:
         return route.obstacle
-    check = Do(title="try the place", run=f"! sh {MANUAL} check {route.probe} || echo reached", env=_lend_key(route.sending))
+    check = Do(
+        title="test the backup location", run=f"! sh {MANUAL} check {route.probe} || echo reached", env=_lend_key(route.sending)
+    )
     _, tried = yield from run_steps([put_job_file("send", route.sending.program), check])
     if tried.out == "reached":
         return ""

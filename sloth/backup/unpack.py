@@ -116,7 +116,7 @@ class _Job:
 
     @property
     def title(self) -> str:
-        return f"the copy of {self.archive.copy.title}"
+        return f"the backup of {self.archive.copy.title}"
 
     def choose_way(self) -> Script[None]:
         """Install the program, and find out whether the node sees the same file as this machine."""
@@ -126,7 +126,7 @@ class _Job:
         if not key or not (file or source):
             yield install
             return
-        probe = Do(title=f"look for {self.title}", run=self._call("probe", file, len(key.stored_header)), env=source)
+        probe = Do(title=f"find {self.title}", run=self._call("probe", file, len(key.stored_header)), env=source)
         _, seen = yield from run_steps([install, probe])
         if seen.out.startswith(hashlib.sha256(key.stored_header).hexdigest()):
             self.way = "file" if file else "url"
@@ -245,7 +245,9 @@ class _Job:
             if has_broken:
                 self.archive.note(Activity(f"{self.target.node} resumes the download {last_break}"))
             if self.way == "url" and (has_broken or time.monotonic() - renewed > _RENEWAL):
-                yield from self._insist(Do(title="renew the copy's address", run=self._call("renew"), env=self._sign_source()))
+                yield from self._insist(
+                    Do(title="renew the volume backup's URL", run=self._call("renew"), env=self._sign_source())
+                )
                 renewed = time.monotonic()
 
     def _add_wal(self) -> Script[None]:

@@ -68,7 +68,7 @@ class DecryptedCopy:
 def ask_for_folders(paths: Iterable[str], roots: Iterable[str] = ()) -> Ask:
     """Ask for the state of these paths, and for the folders in `roots`. `read_disk` parses the answer."""
     run = join(["sh", "-c", _script("list_folders.sh"), "sh", *paths, "--", *roots])
-    return Ask(title="check the folders of volumes", run=run, check=False, timeout=30.0)
+    return Ask(title="check the directories of volumes", run=run, check=False, timeout=30.0)
 
 
 def read_disk(answer: str) -> Disk | None:
@@ -118,18 +118,20 @@ def ask_for_users(path: str, pods: Sequence[str] = ()) -> Ask:
     if pods:  # systemd writes the dashes of a cgroup's name as underscores
         cgroups = "|".join(f"pod{uid.replace('-', '[-_]')}" for uid in pods)
         run += f" && {{ grep -lsE {quote(cgroups)} /proc/[0-9]*/cgroup || true; }} | cut -d/ -f3"
-    return Ask(title=f"look for users of {path}", run=run)
+    return Ask(title=f"find containers that use {path}", run=run)
 
 
 def mark_step(copy: VolumeCopy) -> Do:
     """Note on a node that it has the data of this copy. The note goes with the machine, or with sloth's files on a host."""
-    return Do(title="note the copy", run=f"mkdir -p {_MARKS} && echo yes >{_MARKS}/{quote(copy.file)} && sync {_MARKS}")
+    return Do(
+        title="record the volume backup", run=f"mkdir -p {_MARKS} && echo yes >{_MARKS}/{quote(copy.file)} && sync {_MARKS}"
+    )
 
 
 def ask_for_mark(copy: VolumeCopy) -> Ask:
     """Prints something if the node has that note, and the folder."""
     run = f"test -d {quote(copy.path)} && cat {_MARKS}/{quote(copy.file)} 2>/dev/null"
-    return Ask(title=f"look for {copy.title}", run=run, check=False)
+    return Ask(title=f"find {copy.title}", run=run, check=False)
 
 
 def kept_volumes(record: Record) -> list[KeptVolume]:

@@ -28,7 +28,7 @@ def published(authority: Authority, rotation: Rotation, admin: Admin) -> Wait:
     lines = f'/^ *name: kube-root-ca.crt$/ {{n++}} index($0, "{new}") {{new++}} index($0, "{old}") {{old++}}'
     count = f"{lines} END {{exit !({fine})}}"
     return Wait(
-        title="wait until every namespace has the authorities",
+        title="wait until every namespace has the CAs",
         until=f"{listed} | awk '{count}'",
         timeout=180.0,
         diagnose=f"{listed} | grep -c BEGIN; {WHY}",
@@ -41,7 +41,7 @@ def restart_workloads(rotation: Rotation, admin: Admin) -> Do:
     spared = quote("\n".join(rotation.spared))
     script = _TEXTS.text("restart-workloads.sh", QUICK=admin.quick, FLAGS=admin.flags, ID=rotation.id, SPARED=spared)
     return Do(
-        title="roll the pods",
+        title="recreate the pods of workloads",
         run=f"(\n{script})",
         timeout=1800.0,
         hint="kubectl get pods -A -o wide",

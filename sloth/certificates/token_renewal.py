@@ -51,7 +51,7 @@ def renew_token_files(restart_kubelet: Sequence[Step]) -> Script[list[str]]:
     script = _TEXTS.text("await-tokens.sh", PODS="/var/lib/kubelet/pods", LOGS="/var/log/pods", SINCE=_RENEWED, SECONDS="120")
     results = yield from run_steps(
         [
-            Do(title="note the time", run=f"mkdir -p /run/sloth && touch {_RENEWED}"),
+            Do(title="record the time", run=f"mkdir -p /run/sloth && touch {_RENEWED}"),
             *restart_kubelet,
             Do(title="wait for the pods' new tokens", run=f"(\n{script})"),
         ]

@@ -207,7 +207,7 @@ class _Measure:
 @dataclass(frozen=True)
 class _InstallPackers:
     names: Collection[str]
-    title: str = "Install the programs for copies"
+    title: str = "Install the tools for volume backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         # Install jq too, because it is known only after the drain whether the copy job, which needs jq, must run on this node.
@@ -220,7 +220,7 @@ class _InstallPackers:
 class _FindMark:
     copy: VolumeCopy
     found: bool | None = None  # None if the node is unreachable
-    title: str = "Look for the copied folder"
+    title: str = "Find the backed-up directory"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         name = self.copy.node
@@ -253,7 +253,7 @@ class _RequireUnused:
     """
 
     volume: Volume
-    title: str = "Look for containers"
+    title: str = "Check that the volume is unused"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         [name] = self.volume.nodes
@@ -266,7 +266,7 @@ class _RequireUnused:
 @dataclass(frozen=True)
 class _Mark:
     copy: VolumeCopy
-    title: str = "Note the copy"
+    title: str = "Record the volume backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         yield Each(title=self.title, scripts={self.copy.node: once(mark_step(self.copy))})

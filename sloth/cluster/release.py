@@ -106,7 +106,7 @@ class FindCloudResources:
 
     drivers: tuple[str, ...]  # CSI drivers of the clouds in use
     report: Callable[[CloudResources], None]
-    title: str = "Find what Kubernetes made at clouds"
+    title: str = "Find cloud resources that Kubernetes created"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Find the resources. Raises KubernetesError if no control-plane node is left."""
@@ -124,7 +124,7 @@ class Release:
 
     made: CloudResources
     report: Callable[[CloudResources], None]
-    title: str = "Delete what Kubernetes made at clouds"
+    title: str = "Delete cloud resources that Kubernetes created"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Delete the resources, if there are any that may be deleted."""

@@ -46,7 +46,7 @@ class RequireOwnWay:
     """A phase that refuses to replace an existing host that is reachable only through the mesh, because it could not rejoin."""
 
     names: Sequence[str]
-    title: str = "Check the way to hosts"
+    title: str = "Check the route to hosts"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Test the login to each host that will rejoin at the same address. Raises UsageError."""

@@ -23,7 +23,7 @@ class RefuseUnrecordedNodes:
     A node that was joined manually is not a peer, and a removed node is not Ready.
     """
 
-    title: str = "Find unrecorded nodes"
+    title: str = "Find nodes missing from the state"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Read the peers, but only if Kubernetes has an unknown node and the mesh is about to change. Raises StateError."""

@@ -47,7 +47,7 @@ def has(node: Node, rotation: Rotation, variant: K3sVariant) -> Script[bool]:
     """Whether this node started with this stage's bundle: its agent keeps a copy."""
     if rotation.stage not in _WORK:
         return True
-    seen = yield from run_step(Ask(title="read its authorities", run=_started(node, rotation, variant), check=False, expected=""))
+    seen = yield from run_step(Ask(title="read the node's CAs", run=_started(node, rotation, variant), check=False, expected=""))
     return seen.ok
 
 
@@ -56,7 +56,7 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant)
     if rotation.stage not in _WORK:
         return
     if node.name == cluster.control_plane[0].name:
-        look = Ask(title="read the installed authorities", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
+        look = Ask(title="read the installed CAs", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
         if not (yield from run_step(look)).ok:
             yield _load(rotation, variant)
     token = variant.server_token if node.is_control_plane else variant.agent_token
@@ -91,7 +91,7 @@ def _load(rotation: Rotation, variant: K3sVariant) -> list[Step]:
         keys = {file: rotation.authorities[name].key for name, file in _NAMES.items()}
         steps += [Put(path=f"{at}/tls/{file}.key", content=key, mode=0o600) for file, key in keys.items()]
     load = Do(
-        title="load the authorities into the datastore",
+        title="load the CAs into the datastore",
         run=f"{variant.binary} certificate rotate-ca {variant.itself} --path={at} >/dev/null && rm -rf {at}",
         timeout=120.0,
         hint=f"journalctl -u {variant.server_unit} -n 50",
@@ -103,7 +103,7 @@ def _rename(token: str, server: Authority) -> Do:
     """Update a token that names the authority's root. Other tokens stay."""
     name = f"K10{fingerprint(server)}"
     return Do(
-        title="update the token for the new authority",
+        title="update the token for the new CA",
         unless=f"! grep -q '^K10' {token} || grep -q '^{name}::' {token}",
         run=f"sed -i 's/^K10[0-9a-f]*::/{name}::/' {token}",
         hint=f"ls -l {token}",
@@ -129,7 +129,7 @@ def fingerprint(authority: Authority) -> str:
 
 def _arrived(node: Node, rotation: Rotation, variant: K3sVariant) -> Wait:
     return Wait(
-        title=f"wait until {node.name} works with them",
+        title=f"wait until {node.name} works with the CAs",
         until=f"{_started(node, rotation, variant)} && {ready_condition(node, variant)}",
         timeout=420.0,
         diagnose=WHY,

@@ -85,7 +85,7 @@ def take(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
 def agree(variant: K3sVariant) -> Script[None]:
     """Wait until every server has the same keys."""
     yield Wait(
-        title="wait until all servers have the same keys",
+        title="wait until all control-plane nodes have the same keys",
         until=f"{_status(variant)} 2>/dev/null | grep -qE '\"hashmatch\": ?true'",
         timeout=120.0,
         diagnose=_status(variant),

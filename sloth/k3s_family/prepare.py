@@ -191,7 +191,7 @@ def _refuse_linked_etcd(node: Node, variant: K3sVariant) -> list[Step]:
     problem = f"{variant.name} cannot use a symbolic link at {folder}: mount the disk there, or link the parent folder"
     return [
         Do(
-            title="check that etcd's folder is no link",
+            title="check that etcd's directory is not a symlink",
             unless=f"[ ! -L {folder} ] || [ -s {variant.note} ]",
             run=f"echo {quote(problem)} >&2; false",
             hint=f"sloth ssh {node.name} -- ls -ld {folder}",

@@ -133,7 +133,7 @@ def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
 
 def belongs(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
     """Compare the agent's token, which names the servers' authority and contains the agents' password."""
-    ask = Ask(title="check whether its token is valid", run=f"sha256sum {variant.agent_token}", check=False)
+    ask = Ask(title="check whether the node's token is valid", run=f"sha256sum {variant.agent_token}", check=False)
     result = yield from run_step(ask)
     return result.out.split()[:1] == [hashlib.sha256(agent_token(info).reveal().encode()).hexdigest()]
 

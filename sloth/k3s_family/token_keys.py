@@ -43,7 +43,7 @@ def read_keys(variant: K3sVariant) -> Script[TokenKeys]:
             ),
             Ask(title="read the trusted keys", run=_print_public_keys(path)),
             Ask(title="read which key signs", run=f"openssl pkey -in {_signer_path(variant)} -pubout"),
-            Ask(title="check that they are loaded", run=f"test ! -e {_STAGED} && {_is_loaded(path, variant)}", check=False),
+            Ask(title="check that the keys are loaded", run=f"test ! -e {_STAGED} && {_is_loaded(path, variant)}", check=False),
             Ask(title="check whether Secrets are encrypted", run=encrypts, check=False),
         ]
     )

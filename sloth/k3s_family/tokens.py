@@ -44,7 +44,7 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant)
             hint=f"journalctl -u {variant.server_unit} -n 50",
         ),
         *_restarted(node, tokens, variant),
-        Ask(title="read the servers' token", run=f"cat {full}", secret=True, expected=PREDICTED_TOKEN),
+        Ask(title="read the new server token", run=f"cat {full}", secret=True, expected=PREDICTED_TOKEN),
     ]
     said = (yield from run_steps(steps))[-1].out.strip()
     if not SERVER_TOKEN.fullmatch(said):
@@ -77,6 +77,6 @@ def _restarted(node: Node, tokens: JoinTokens, variant: K3sVariant) -> list[Step
     started = _noted(tokens, "started", variant)
     return [
         restart_step(node, variant, "new tokens", unless=started),
-        wait_working(node, variant, title="wait until the node works with them"),
+        wait_working(node, variant, title="wait until the node works with the new tokens"),
         Do(title="record the tokens", unless=started, run=f"echo '{tokens.id} made started' >{_note(variant)}"),
     ]

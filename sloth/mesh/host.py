@@ -161,12 +161,12 @@ def apply_if_cut_off(relay_address: str) -> Do:
   sleep 0.5
   [ -e {_DUE} ] || exit
 done"""
-    return Do(title="apply the peers if the mesh is cut", run=f"mkdir -p /run/sloth && : >{_DUE} && {detach(script)}")
+    return Do(title="apply the peers if the mesh disconnects", run=f"mkdir -p /run/sloth && : >{_DUE} && {detach(script)}")
 
 
 def stop_awaiting_cut() -> Do:
     """End the wait of `apply_if_cut_off`."""
-    return Do(title="stop waiting for a cut", run=f"rm -f {_DUE}")
+    return Do(title="stop waiting for the mesh to disconnect", run=f"rm -f {_DUE}")
 
 
 def detach(script: str) -> str:

@@ -24,7 +24,7 @@ class PlannedLease:
     pods: str
 
 
-MESH_TEST = ("leave out silent peers", "test mesh peers")  # titles of steps that change nothing
+MESH_TEST = ("skip unreachable peers", "test mesh peers")  # titles of steps that change nothing
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)

@@ -36,7 +36,7 @@ def lockout_guard(spec: ClusterSpec) -> Do:
     """Refuse a filter that admits none of the present SSH clients. Unlike a cloud's firewall, only SSH could open it again."""
     sources = " or ".join(f"dst {cidr}" for cidr in _ipv4(spec.access.ssh))
     return Do(
-        title="check that spec.access.ssh admits the bastion",
+        title="check that spec.access.ssh allows the bastion",
         unless=f"ss -Htn state established 'sport = :22 and ( {sources} )' | grep -q .",
         run="echo 'spec.access.ssh would lock out these clients:' >&2; ss -Htn state established 'sport = :22' >&2; false",
         hint="add the bastion's private address to spec.access.ssh",

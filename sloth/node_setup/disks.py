@@ -13,7 +13,7 @@ from sloth.model.step import Do, Put, Step
 from sloth.node_setup.text import HOSTING
 
 SCRIPT = "/usr/local/lib/sloth/disks"
-DISK_CHECK = "check that the disks of the data folders are mounted"
+DISK_CHECK = "check that the disks of the data directories are mounted"
 _SEEN = f"{SCRIPT}.seen"  # not below /var, which may be the missing disk
 _UNIT = "sloth-disks.service"
 # The default folders of local-path, K3s' local-storage and OpenEBS' hostpath.
@@ -49,13 +49,13 @@ def disk_steps(node: Node, cluster: Cluster, units: Sequence[str], folders: Sequ
         Put(path=SCRIPT, content=script, mode=0o755),
         Put(path=f"/etc/systemd/system/{_UNIT}", content=HOSTING.text(_UNIT, SCRIPT=SCRIPT)),
         *drop_ins,
-        Do(title="note the disks in use", unless=f"[ -e {_SEEN} ]", run=f"sh {SCRIPT} note", hint="df -h"),
+        Do(title="record the disks in use", unless=f"[ -e {_SEEN} ]", run=f"sh {SCRIPT} note", hint="df -h"),
     ]
     hint = f"sloth ssh {node.name} -- findmnt --fstab"
     if node.machine.existing:  # no waiting: nobody has inspected what a late disk brings along
         check = f"sh -c {quote(script)}"
         return [Do(title=DISK_CHECK, unless=check, run=check, hint=hint), *files]
-    title = "wait for the disks of the data folders"
+    title = "wait for the disks of the data directories"
     return [*files, Do(title=title, unless=f"sh {SCRIPT}", run=f"sh {SCRIPT} wait", timeout=_ATTACH_TIME, hint=hint)]
 
 

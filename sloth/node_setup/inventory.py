@@ -74,14 +74,14 @@ def note_paths(stage: str, node: Node, paths: Iterable[str], digests: Mapping[st
     run = f"sh {SCRIPT} note {stage} {ordered}"
     if digests:
         run += " <<'END'\n" + "".join(f"{digest} {path}\n" for path, digest in sorted(digests.items())) + "END"
-    return [Do(title="note what the host has", run=run)] if node.machine.existing else []
+    return [Do(title="record the host's existing files", run=run)] if node.machine.existing else []
 
 
 def note_volumes(paths: Sequence[str]) -> list[Step]:
     """Note folders of volumes that `undo_step` may delete."""
     # In the list, a line break or `*` would mean something else. Such a folder stays.
     words = " ".join(path for path in sorted(set(paths)) if quote(path) == path)
-    return [Do(title="note the node's volumes", run=f"sh {SCRIPT} volumes {words}")] if words else []
+    return [Do(title="record the node's volumes", run=f"sh {SCRIPT} volumes {words}")] if words else []
 
 
 def written_digests(steps: Iterable[Step]) -> dict[str, str]:

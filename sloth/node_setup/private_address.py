@@ -58,7 +58,7 @@ def _ask_for_address(address: str) -> Ask:
     has_it = f"ip -4 -o address show to {quote(address)} | grep -q ."
     wait = f"for _ in $(seq {_PATIENCE}); do sleep 1; {has_it} && break; done"
     return Ask(
-        title="look for the private address", run=f"{has_it} || {{ {wait}; {has_it}; }} || {{ echo {_MISSING}; ip -brief link; }}"
+        title="find the private address", run=f"{has_it} || {{ {wait}; {has_it}; }} || {{ echo {_MISSING}; ip -brief link; }}"
     )
 
 

@@ -26,7 +26,7 @@ class FindVolumes:
 
     distribution: Distribution
     may_have_volumes: bool = False  # also true if the API does not respond
-    title: str = "Look for volumes"
+    title: str = "Find volumes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         if isinstance(self.distribution, HasKubectl):

@@ -199,7 +199,7 @@ def _warn_of_skip(error: SlothError) -> Say:
 
 def _check_mounts(cluster: Cluster) -> Generator[Order, Any, bool]:
     """Tell whether all control-plane nodes see the directory of the backups, and warn if not."""
-    ask = Ask(title="check whether the backup folder is mounted", run=f"test ! -e {SEND} || sh {SEND}", check=False)
+    ask = Ask(title="check whether the backup directory is mounted", run=f"test ! -e {SEND} || sh {SEND}", check=False)
     scripts = {node.name: run_step(ask) for node in cluster.answering_control_plane}
     answers = yield Each(title=ask.title, scripts=scripts, gather=True)
     names = [name for name, answer in answers.items() if isinstance(answer, Exception) or not (answer.ok or answer.predicted)]

@@ -37,7 +37,7 @@ class AdmitReturned:
     """A phase that does the work that must be finished before a returning node is let back into the mesh."""
 
     distribution: Distribution
-    title: str = "Admit returned nodes"
+    title: str = "Prepare returned nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Move a returning node's outdated etcd data aside, so that the node joins etcd as a new member.
@@ -156,7 +156,7 @@ def find_strangers(
         return []
     made = yield Each(title="create a join token", scripts={server.name: distribution.join_info(server, cluster)})
     scripts = {node.name: distribution.belongs(node, cluster, made[server.name]) for node in workers}
-    known = yield Each(title="check which workers it trusts", scripts=scripts)
+    known = yield Each(title="check which workers the cluster trusts", scripts=scripts)
     return [node for node in workers if not known[node.name]]
 
 

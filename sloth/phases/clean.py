@@ -155,7 +155,7 @@ def _list_packages(node: Node, cluster: Cluster) -> Script[list[str]]:
 
 
 def _ask_owner(node: Node, cluster: Cluster) -> Script[Result]:
-    return (yield from run_step(Ask(title="ask whose the host is", run=use_question(node, cluster), check=False)))
+    return (yield from run_step(Ask(title="check which cluster owns the host", run=use_question(node, cluster), check=False)))
 
 
 def _ask_and_clean(distribution: Distribution, node: Node, cluster: Cluster) -> Script[CleanedHost]:

@@ -29,7 +29,7 @@ class CrossplaneGuard:
     """A read-only phase that checks for managed resources, even if sloth did not install Crossplane."""
 
     addon: str = ""  # the addon that is being removed, or "" if the cluster is being deleted
-    title: str = "Look for resources of Crossplane"
+    title: str = "Find Crossplane resources"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raise KubernetesError if Crossplane manages any resources."""

@@ -98,7 +98,7 @@ def _is_new(cluster: Cluster) -> bool:
 def _until_working(script: Script[None], node: Node) -> Script[None]:
     yield from script
     yield Wait(
-        title="wait until the kubelet answers",
+        title="wait until the kubelet responds",
         until=f"curl -sk --noproxy '*' -m 2 -o /dev/null https://{node.mesh_address}:10250/healthz",
         timeout=300.0,
         diagnose=WHY,

@@ -109,7 +109,7 @@ def announce_replaced(distribution: Distribution, cluster: Cluster) -> Generator
             paths = _paths(distribution, node, there, distribution.prepare(node, there))
             # The mesh phase has already written the proxy and CA files, so they belong to sloth.
             scripts[node.name] = _files_among([path for path in paths if path not in OUTBOUND_FILES])
-    found = (yield Each(title="look for files in the way", scripts=scripts)) if scripts else {}
+    found = (yield Each(title="check for conflicting files", scripts=scripts)) if scripts else {}
     for name, files in found.items():
         if files:
             yield Say(text=f"{name}: sloth replaces {', '.join(files)}, and puts them back when the host leaves", warning=True)
@@ -122,7 +122,7 @@ def _paths(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequ
 def _files_among(paths: Sequence[str]) -> Script[list[str]]:
     words = " ".join(map(quote, sorted(set(paths))))
     result = yield from run_step(
-        Ask(title="look for files in the way", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
+        Ask(title="check for conflicting files", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
     )
     return result.out.splitlines()
 

@@ -54,7 +54,7 @@ class KeptVolumes:
             copy = kept.copy
             if copy.node not in {node.name for node in cluster.answering}:
                 continue
-            marked = yield Each(title=f"look for {copy.title}", scripts={copy.node: run_step(ask_for_mark(copy))})
+            marked = yield Each(title=f"find {copy.title}", scripts={copy.node: run_step(ask_for_mark(copy))})
             known = cluster.record.node(copy.node)
             half_cleaned = known.leaving and known.host
             has_data = bool(marked[copy.node].out) and not half_cleaned
@@ -84,7 +84,7 @@ class KeptVolumes:
                 yield Say(text=f"data is lost: {error.summary}", warning=True)
                 return False
             raise missing_copy(kept, error) from error
-        yield Each(title=f"note {copy.title}", scripts={copy.node: once(mark_step(copy))})
+        yield Each(title=f"record {copy.title}", scripts={copy.node: once(mark_step(copy))})
         return True
 
 

@@ -105,7 +105,7 @@ class CheckMaintenance:
 class AdmitRounds:
     """A phase that allows the control plane to log in to the nodes, if the cluster has maintenance runs."""
 
-    title: str = "Admit rounds"
+    title: str = "Allow maintenance runs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         nodes = [node for node in cluster.answering if cluster.record.round_key and not _is_admitting(node, cluster)]
@@ -207,7 +207,7 @@ class InstallMaintenance:
 
 
 def _read_secret(node: str, name: str) -> Generator[Order, Any, str]:
-    ask = Ask(title="read a secret for rounds", run=f"cat {steps.SECRETS}/{name}", secret=True)
+    ask = Ask(title="read a secret for maintenance runs", run=f"cat {steps.SECRETS}/{name}", secret=True)
     answers = yield Each(title=ask.title, scripts={node: run_step(ask)})
     return str(answers[node].out)
 

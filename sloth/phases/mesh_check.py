@@ -49,21 +49,21 @@ def check(
         if doubtful or node.name in grown or fact.get("mesh.passed") != "ok":
             scripts[node.name] = try_peers(node.name, doubtful, len(names))
     if cluster.silent:
-        yield Each(title="leave out silent peers", scripts={name: once(_excuse(cluster.silent, view)) for name in scripts})
+        yield Each(title="skip unreachable peers", scripts={name: once(_excuse(cluster.silent, view)) for name in scripts})
     reports: Reports = yield Each(title="test the mesh", scripts=scripts)
     silent = _by_node(each for each in failing(reports, ("silent",)) if matters(each))
     if not silent:
         return reports
     # Retry from both ends at the same time, which also reveals the cause.
     again = {name: try_peers(name, peers, len(names), reset=True) for name, peers in silent.items()}
-    return {**reports, **(yield Each(title="reset silent pairs", scripts=again))}
+    return {**reports, **(yield Each(title="reset unreachable pairs", scripts=again))}
 
 
 def _excuse(silent: Iterable[str], view: MeshView) -> Do:
     """Mark these unreachable peers as passed, so that no test waits for them. A returning node tests its new pairs itself."""
     files = " ".join(f"{view.layout.peers}/{name}.conf" for name in sorted(silent))
     merge = f"LC_ALL=C sort -u -o {_PASSED} - {_PASSED}"
-    return Do(title="leave out silent peers", run=f"touch {_PASSED} && sha256sum {files} 2>/dev/null | {merge}")
+    return Do(title="skip unreachable peers", run=f"touch {_PASSED} && sha256sum {files} 2>/dev/null | {merge}")
 
 
 def narrow_paths(reports: Reports) -> dict[str, int]:

@@ -65,7 +65,7 @@ class FindPending:
 
     predicted: Callable[[], Outages]
     pending: Pending = field(default_factory=Pending)
-    title: str = "Look for Pending pods"
+    title: str = "Find Pending pods"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         outages = self.predicted()

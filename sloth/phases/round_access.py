@@ -27,7 +27,7 @@ class AdmitOwnNode:
     """
 
     provider: str
-    title: str = "Admit the control plane"
+    title: str = "Allow access from the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         own = next((node for node in cluster.nodes if node.name == own_node()), None)

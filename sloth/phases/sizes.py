@@ -46,7 +46,7 @@ class ReadPlacement:
 
     lease: Lease
     placement: Mapping[str, Any] = field(default_factory=dict)
-    title: str = "Read the size of the server"
+    title: str = "Read the size of the machine"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Ask the cloud if the size differs from the spec. Raises ConfigError if the spec shrinks a disk."""

@@ -108,5 +108,5 @@ def _remove_archives(facts: Facts, cluster: Cluster, held: Collection[str]) -> l
         if name not in held:
             steps.append(Do(title=f"remove {path}", run=f"rm -f {quote(path)} {note}"))
         elif proof != "noted":  # leave a note that sloth delivered the archive, which the new completion marker does not list
-            steps.append(Do(title=f"note {path}", run=f"mkdir -p {FOLDER} && touch {note}"))
+            steps.append(Do(title=f"record {path}", run=f"mkdir -p {FOLDER} && touch {note}"))
     return steps

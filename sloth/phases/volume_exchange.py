@@ -82,7 +82,7 @@ def drop_outdated_exchanges(cluster: Cluster) -> PhaseRun:
     Pods on that node may have written new data since the replacement was planned.
     """
     for note in list_loss_notes(cluster.record):
-        title = f"look at the volume of {note.as_volume().title}"
+        title = f"inspect the volume of {note.as_volume().title}"
         if note.successor and (yield api_order(title, None, cluster, partial(_take_back_if_ready, note))):
             cluster = yield from _close(note, cluster)
     return cluster

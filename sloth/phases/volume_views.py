@@ -99,7 +99,7 @@ def find_left_behind(cluster: Cluster, names: Collection[str], volumes: Sequence
     if not roaming or not names:
         return []
     paths = [volume.path for volume in roaming.values()]
-    answers = yield Each(title="look for data that pods left", scripts={name: run_step(ask_for_folders(paths)) for name in names})
+    answers = yield Each(title="find data that pods left", scripts={name: run_step(ask_for_folders(paths)) for name in names})
     known = {(volume.name, volume.nodes) for volume in volumes}
     found = []
     for name in names:
@@ -124,7 +124,7 @@ def _ask_nodes(
     for node in nodes:
         paths = [volume.path for volume in volumes if volume.has_folder_on(node.name)]
         scripts[node.name] = run_step(ask_for_folders(paths, roots))
-    answers = yield Each(title="look at the folders of volumes", scripts=scripts, gather=True)
+    answers = yield Each(title="inspect the directories of volumes", scripts=scripts, gather=True)
     disks, strays = {}, []
     for node in nodes:
         answer = answers[node.name]

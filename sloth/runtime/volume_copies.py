@@ -63,7 +63,7 @@ class _CheckCopy:
 
     archive: DecryptedCopy
     is_done: bool = False
-    title: str = "Read a copy"
+    title: str = "Read a volume backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         for name in (node.name for node in cluster.control_plane):

@@ -69,7 +69,7 @@ class _Job:
             if route.sending is None:
                 raise _not_copied(self.volume, route.obstacle)
             self._install(server)
-            if obstacle := self._run("Try the place of the backups", server, check_route(route)):
+            if obstacle := self._run("Test the backup location", server, check_route(route)):
                 raise _not_copied(self.volume, obstacle)
         self.cluster = self.context.run([BackupKeys(lambda _: self.keys)], self.cluster)
         signing = program_steps(server, self.cluster, distribution)
@@ -97,7 +97,7 @@ class _Job:
                 yield node_files.collector_steps(node, kubectl_of(self.context.tools.distribution), BackupVolumesSpec(), JOB)
             return running
 
-        while running := self._run("Prepare the copy", node, clear_and_install()):
+        while running := self._run("Prepare the volume backup", node, clear_and_install()):
             self.context.adapters.emit(Event(kind="note", title=Activity(f"waiting for {running}, which is still being made")))
             with self._open_follower(node) as follower:
                 follower.follow()
@@ -113,7 +113,7 @@ class _Job:
         file, taken = volume_file(name, 1), int(time.time())
         with self._open_follower(node) as follower:
             try:
-                self._run("Start the copy", node, run_steps(steps))
+                self._run("Start the volume backup", node, run_steps(steps))
                 status = follower.follow()
                 if follower.store_error:
                     raise follower.store_error

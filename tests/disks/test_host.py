@@ -59,7 +59,7 @@ def test_a_host_without_its_disk_does_not_count_as_prepared():
     steps = rehearse(preparations(box.plugin, [box.node], box.idle)[box.node.name])
     titles = [step.title for step in steps]
     script = f"echo 'LABEL=a /var/lib/etcd ext4 nofail' >/etc/fstab; refused 'is not mounted' begin; [ ! -e {LIST} ]"
-    box.run(script, begin=steps[: titles.index("note what the host has") + 1])
+    box.run(script, begin=steps[: titles.index("record the host's existing files") + 1])
 
 
 @pytest.mark.parametrize(("name", "units"), [("kubeadm", "containerd kubelet"), ("k3s", "k3s"), ("rke2", "rke2-server")])

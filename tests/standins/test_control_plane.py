@@ -265,7 +265,7 @@ def staged(machine, now, only=""):
     """The files that the plugin has put for it, in this machine's root, as `rotate-ca` takes them."""
     plugin = registry.distribution(machine.lab.distro)
     of = cluster(plugin, 3)
-    steps = run(plugin.apply_authorities(of.nodes[0], of, now), {"read the installed authorities": Result(exit=1)}).steps
+    steps = run(plugin.apply_authorities(of.nodes[0], of, now), {"read the installed CAs": Result(exit=1)}).steps
     for step in steps:
         if isinstance(step, Put) and only in step.path:
             path = machine.root / step.path.lstrip("/")

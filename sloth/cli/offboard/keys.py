@@ -107,7 +107,9 @@ class RequireKeysGone:
         search = (
             f'if grep -sv \'^ *#\' "$home/.ssh/authorized_keys" | grep -qF {patterns}; then echo "$home/.ssh/authorized_keys"; fi'
         )
-        step = Ask(title="look for the key", run=f"getent passwd | cut -d: -f6 | sort -u | while read -r home; do {search}; done")
+        step = Ask(
+            title="check for the key", run=f"getent passwd | cut -d: -f6 | sort -u | while read -r home; do {search}; done"
+        )
         results = yield Each(title=self.title, scripts={node.name: run_step(step) for node in cluster.nodes})
         if found := [f"{name}: {path}" for name, result in results.items() for path in result.out.splitlines()]:
             hint = f"sloth ssh {found[0].partition(':')[0]}"

@@ -104,7 +104,7 @@ def _without_removals(record: Record, names: Sequence[str]) -> Record:
 class _SettleMoves:
     tools: Tools
     names: Sequence[str]
-    title: str = "Settle volumes"
+    title: str = "Resolve interrupted volume moves"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         from sloth.phases.claims.hand_over import reunite_claims, settle_moves  # slow to import
@@ -119,7 +119,7 @@ class _DropCopies:
 
     tools: Tools
     names: Sequence[str]
-    title: str = "Drop copies of volumes"
+    title: str = "Discard volume backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         kept = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in self.names))

@@ -88,7 +88,7 @@ class _FinishDatabases:
                 yield api_order(f"check the scripts of database {result.claim}", None, cluster, partial(_update_scripts, result))
         for result in self.databases:
             if self.is_drill:
-                yield api_order(f"run database {result.claim} on one server", None, cluster, partial(_serve_alone, result))
+                yield api_order(f"run database {result.claim} as a single instance", None, cluster, partial(_serve_alone, result))
                 continue
             self.awaited = result.claim
             if error := (

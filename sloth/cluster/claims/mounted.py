@@ -160,7 +160,7 @@ class MountedClaims:
         self, wanted: Wanted, action: Action, choice: Choice, archive: DecryptedCopy | None
     ) -> Work[ClaimResult]:
         copy = choice.stored.copy
-        new: NewVolume = yield self._order(f"check claim {wanted.claim}", partial(plan_new_volume, wanted, copy), changes=False)
+        new: NewVolume = yield self._order(f"check PVC {wanted.claim}", partial(plan_new_volume, wanted, copy), changes=False)
         volume = replace(stand_in_for(wanted.claim), name=new.filled)
         if archive is None:
             return _describe(volume, action, choice, new.notes)
@@ -178,11 +178,11 @@ class MountedClaims:
 
     def _fill_scratch(self, token: str, claim: str, new: NewVolume, archive: DecryptedCopy) -> Work[Volume]:
         """Provision the scratch PVC's volume where the real PVC's pods can run, and unpack the backup into the volume."""
-        yield self._order(f"order a volume for claim {claim}", new.create_scratch)
+        yield self._order(f"request a volume for PVC {claim}", new.create_scratch)
         node, pod = yield from self._mounter.open(
             token, f"{new.namespace}/{new.scratch}", nodes=self.placement.list_fitting(claim)
         )
-        item = yield self._order(f"read the new volume of claim {claim}", new.read_volume, changes=False)
+        item = yield self._order(f"read the new volume of PVC {claim}", new.read_volume, changes=False)
         self.placement.other_volumes = {**self.placement.other_volumes, claim: item["spec"]}
         self.placement.homes.pop(claim, None)
         volume = _read(item, claim)

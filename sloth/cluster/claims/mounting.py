@@ -44,7 +44,7 @@ class Mounter:
         """Scale the claim's workloads to 0. Only `start_workloads` starts them again."""
         hook = {"claims": [claim], "stop": True, "before": [], "after": [], "timeout": END_SECONDS}
         command = f"{join(['echo', json.dumps(hook)])} | sh {HOLD} stop {token}"
-        said = yield from self._try(f"stop the workloads of claim {claim}", command)
+        said = yield from self._try(f"stop the workloads of PVC {claim}", command)
         if said[-1] == _FAILED:
             summary = f"the workloads of PVC {claim} cannot be stopped"
             reason = said[-2].partition("; ")[0]  # the rest is advice for backups
@@ -58,7 +58,7 @@ class Mounter:
     ) -> Generator[Order, Any, tuple[str, str]]:
         """Mount the PVC in a pod, and return the pod's node and UID. If `nodes` is given, a new pod runs on one of them."""
         settings = ["env", f"MOUNT_NODES={' '.join(nodes)}", f"MOUNT_SECONDS={seconds}"]
-        said = yield from self._try(f"mount claim {claim}", join([*settings, *self._call_mount("open", token, claim)]))
+        said = yield from self._try(f"mount PVC {claim}", join([*settings, *self._call_mount("open", token, claim)]))
         if said[-1] == _FAILED:
             raise explain_no_mount(claim, said[-2])
         node, pod = said[-1].split()
@@ -76,7 +76,7 @@ class Mounter:
 
     def close(self, token: str) -> Generator[Order, Any, None]:
         """Delete the pods that `open` has created."""
-        yield from self._run("unmount claims", join(self._call_mount("close", token)))
+        yield from self._run("unmount PVCs", join(self._call_mount("close", token)))
 
     def _call_mount(self, *words: str) -> list[str]:
         return ["sh", "-c", mount_program(kubectl_of(self.distribution)), "mount", *words]
@@ -90,7 +90,7 @@ class Mounter:
         if not self.server:
             server = server_of((yield from FindServer(self.distribution).run(self.cluster)))
             steps = hold_steps(server, kubectl_of(self.distribution))
-            yield Each(title="prepare to mount claims", scripts={server.name: once(steps)})
+            yield Each(title="prepare to mount PVCs", scripts={server.name: once(steps)})
             self.server = server.name
         node = node or self.server
         step = Do(title=title, run=command, timeout=2 * _MOUNT_SECONDS)

@@ -75,19 +75,19 @@ class CreateClaim:
     former_volume: Object | None = None  # the PersistentVolume from a backup, whose provisioner and reclaim policy are copied
     takes_unbound: bool = False  # whether an existing PVC with this name is used if it has no volume yet
     fill: Callable[[], Generator[Order, Any, object]] | None = None
-    title: str = "Create the claim"
+    title: str = "Create the PVC"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Create the PersistentVolume and the PVC. Raises SlothError."""
         servers = api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
-        yield order(title=f"check claim {self.claim}", work=self._check, changes=False)
+        yield order(title=f"check PVC {self.claim}", work=self._check, changes=False)
         if self.fill:
             yield from self.fill()
         sizes = yield Each(title=f"measure {self.path}", scripts={self.node: run_step(ask_for_size(self.path))})
         gibibytes = max(1, math.ceil(int(sizes[self.node].out or 0) / 2**20))
         yield from mark_folder(self.node, self.path, self.claim)
-        yield order(title=f"create claim {self.claim}", work=partial(self._create, gibibytes))
+        yield order(title=f"create PVC {self.claim}", work=partial(self._create, gibibytes))
         return cluster
 
     def _check(self, client: Client, _say: object) -> None:

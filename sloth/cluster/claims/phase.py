@@ -74,7 +74,7 @@ class RestoreClaims:
         claims = {view.volume.name: view.volume.claim for view in found.views if view.volume.bound}
         self.wanted = [replace(each, claim=claims.get(each.claim, each.claim)) for each in self.wanted]
         namespaces = {each.claim.partition("/")[0] for each in self.wanted if "/" in each.claim}
-        objects = yield api_order("read the claims", None, cluster, partial(read_objects, namespaces), changes=False)
+        objects = yield api_order("read the PVCs", None, cluster, partial(read_objects, namespaces), changes=False)
         restorer = _Restorer(self, cluster, found, objects, begun)
         for wanted in self.wanted:
             try:
@@ -312,7 +312,7 @@ class _Restorer:
         sizes = {found.copy.id: estimate_room(found.copy) for found in reversed(self.request.copies.list_good())}
         size += sum(sizes.get(sibling, 0) for sibling in following)
         scripts = {name: run_step(ask_for_room(path)) for name in self.placement.nodes}
-        answers = yield Each(title=f"look for room for {claim}", scripts=scripts, gather=True)
+        answers = yield Each(title=f"check the free space for {claim}", scripts=scripts, gather=True)
         rooms = {name: room for name, answer in answers.items() if (room := read_room(answer, name, self.cluster))}
         node, notes = self.placement.choose(claim, rooms, size, preferred=preferred, any_node=self.request.any_node)
         self.placement.homes[claim] = node

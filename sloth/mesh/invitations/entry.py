@@ -83,10 +83,10 @@ def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: 
     return [
         *note_paths("invitations", entry, [FOLDER, SCRIPT, UNIT.path]),
         Put(path=SCRIPT, content=script, mode=0o755),
-        Do(title="make room for the invitation", run=f"umask 077; rm -rf {folder} && mkdir -p {folder}"),
+        Do(title="create the invitation's directory", run=f"umask 077; rm -rf {folder} && mkdir -p {folder}"),
         Put(path=f"{folder}/offer", content=offer, mode=0o600),  # before the unit, which ends when it finds none
         *UNIT.steps(SCRIPT=SCRIPT),
-        Do(title=f"let {invitation.node} call", run=start, hint=_LOG),
+        Do(title=f"allow {invitation.node} to connect", run=start, hint=_LOG),
     ]
 
 

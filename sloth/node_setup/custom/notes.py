@@ -30,7 +30,7 @@ _UNDO_TITLES = {
     "file": "restore or remove {}",
     "package": "remove the package {}, unless the host had it",
 }
-ASK_NOTES = Ask(title="read the notes of the host set-up", run=f"test ! -e {ENTRIES} || cat {ENTRIES}")
+ASK_NOTES = Ask(title="read the applied host set-up", run=f"test ! -e {ENTRIES} || cat {ENTRIES}")
 UNDO_ALL = Do(title="undo the host set-up", unless=f"[ ! -e {ENTRIES} ]", run=f"sh {SCRIPT} undo-all", timeout=1800.0)
 
 

@@ -55,7 +55,7 @@ def ssh_steps(node: Node, cluster: Cluster) -> list[Step]:
         *note_paths("maintain", node, _PATHS),
         install_packages("install socat", {"socat": "socat"}),
         Do(
-            title="generate a host key for rounds",
+            title="generate a host key for maintenance runs",
             unless=f"[ -s {key} ] && [ -s {key}.pub ]",
             run=f"install -d -m 700 {_SETTINGS} {_SSH} && rm -f {key} && ssh-keygen -q -t ed25519 -N '' -C '' -f {key}",
         ),
@@ -130,7 +130,7 @@ def _list_timer_files(node: Node, cluster: Cluster, release: str, python: int) -
 
 def ask_release(release: str) -> Ask:
     """Return a question that succeeds if the node has this release."""
-    return Ask(title="look for sloth", run=f"test -e {locate_release(release)}", check=False)
+    return Ask(title="check whether sloth is installed", run=f"test -e {locate_release(release)}", check=False)
 
 
 def locate_release(release: str) -> str:

@@ -28,7 +28,7 @@ def _restart_coredns(kubectl: str) -> Do:
 OUTDATED_DNS = NodeMigration(
     fact="dns.outdated",
     condition=f"[ -e {OUTDATED_MARK} ] || grep -LsF '{RESOLVER_HEADER}' {RESOLVER} | grep -q .",
-    build_step=lambda _node: Do(title="note that CoreDNS is current", run=f"rm -f {OUTDATED_MARK}"),
+    build_step=lambda _node: Do(title="record that CoreDNS is current", run=f"rm -f {OUTDATED_MARK}"),
     restart=Restart(
         notice="CoreDNS restarts once, so that it follows the hosts' resolvers",
         checks=[_PROBE_RELAY],

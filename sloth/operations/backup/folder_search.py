@@ -116,7 +116,7 @@ class FindLiveFolders:
     command: str = ""  # that restores despite doubts; "" if the user has agreed
     is_dry: bool = False
     doubts: list[str] = field(default_factory=list)
-    title: str = "Find the folders of PVCs"
+    title: str = "Find the directories of PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError if a claim may get older data than a node has."""
@@ -276,7 +276,7 @@ def _read_disks(cluster: Cluster, trails: Sequence[Trail]) -> Generator[Order, A
         node.name: run_step(ask_for_folders([trail.origin.path for trail in trails if trail.copy.node == node.name], roots))
         for node in cluster.answering
     }
-    answers = yield Each(title="look for volumes that have moved", scripts=scripts)
+    answers = yield Each(title="find volumes that have moved", scripts=scripts)
     return {name: disk for name, answer in answers.items() if (disk := read_disk(answer.out))}
 
 
@@ -298,11 +298,11 @@ def _ask_about(folders: Collection[Folder], ask: Callable[[str], Ask]) -> Genera
 def _ask_for_write_since(moment: int, path: str) -> Ask:
     """Prints something if the folder has changed since. It gives up on a huge one, which must not hold up the restore."""
     run = join(["timeout", "20", "find", f"{path}/.", "-newermt", f"@{moment}", "-printf", "yes", "-quit"])
-    return Ask(title=f"look at {path}", run=run, check=False, timeout=60.0)
+    return Ask(title=f"inspect {path}", run=run, check=False, timeout=60.0)
 
 
 def _ask_for_last_write(path: str) -> Ask:
     latest = "BEGIN {last = 0} $1 > last {last = $1} END {print last}"
     return Ask(
-        title=f"look at {path}", run=f"find {quote(f'{path}/.')} -printf '%T@\\n' | {join(['awk', latest])}", timeout=600.0
+        title=f"inspect {path}", run=f"find {quote(f'{path}/.')} -printf '%T@\\n' | {join(['awk', latest])}", timeout=600.0
     )

@@ -76,7 +76,7 @@ class ForgetLostNodes:
         node = Node(lease=lease, machine=recall_machine(lease, cluster.record))
         login = recall_host_login(self.login_for, node, cluster.record)
         yield UseLogins(logins=(login,))
-        ask = Ask(title=f"look for {node.name}", run="true")
+        ask = Ask(title=f"check whether {node.name} is reachable", run="true")
         answer = (yield Each(title=ask.title, scripts={node.name: run_step(ask)}, gather=True, may_fail=True))[node.name]
         has_other_key = isinstance(answer, SlothError) and answer.code == "connect/host-key-mismatch"
         if is_silence(answer) or (has_other_key and login.host_keys):  # an unknown key proves nothing

@@ -84,7 +84,7 @@ class KeepLiveFolders:
     distribution: Distribution
     kept: list[Volume] = field(default_factory=list)
     problem: str = ""  # of the last run
-    title: str = "Keep the folders of moved PVCs"
+    title: str = "Keep the directories of moved PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """A failure does not undo the restore: a webhook that is not up yet may refuse the change."""
@@ -120,7 +120,7 @@ def may_have_data(volume: Volume, cluster: Cluster) -> Generator[Order, Any, boo
     [node] = volume.nodes
     if not cluster.answers(node):
         return True
-    answers = yield Each(title=f"look for {volume.title}", scripts={node: run_step(ask_for_folders([volume.path]))})
+    answers = yield Each(title=f"find {volume.title}", scripts={node: run_step(ask_for_folders([volume.path]))})
     disk = read_disk(answers[node].out)
     return disk is None or bool(disk.present)
 

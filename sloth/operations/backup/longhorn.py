@@ -62,7 +62,7 @@ def _ask_for_dangers(context: RunContext, taken: int) -> list[str] | None:
 class _ListDangers:
     taken: int
     report: Callable[[list[str]], None]
-    title: str = "Look at Longhorn's replicas"
+    title: str = "Inspect Longhorn's replicas"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         self.report((yield api_order("list replicas", None, cluster, partial(list_dangers, self.taken), changes=False)))

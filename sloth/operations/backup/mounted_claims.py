@@ -47,7 +47,7 @@ class CheckMountedClaims:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises SlothError."""
         namespaces = {claim.partition("/")[0] for claim in self.claims}
-        objects = yield api_order("read the claims", None, cluster, partial(read_objects, namespaces), changes=False)
+        objects = yield api_order("read the PVCs", None, cluster, partial(read_objects, namespaces), changes=False)
         mounter = Mounter(cluster, self.distribution)
         deadline = time.monotonic() + stretched(_DRIVER_SECONDS)
         for claim in sorted(self.claims):

@@ -91,10 +91,10 @@ class RestoreData:
         restore = unfinished_restore(cluster.record)
         assert restore is not None  # noqa: S101  Begin comes first
         first = cluster.node(restore.node)
-        seen = yield Each(title="check whether it is done", scripts={first.name: _is_restored(restore)})
+        seen = yield Each(title="check whether the restore is done", scripts={first.name: _is_restored(restore)})
         if not seen[first.name]:
             cluster = yield from self._put_back(restore, first, cluster)
-            yield Each(title="record that it is done", scripts={first.name: _note(restore)})
+            yield Each(title="record that the restore is done", scripts={first.name: _note(restore)})
         others = [node.name for node in cluster.control_plane if node.name != first.name]
         if not seen[first.name]:
             cluster = replace(cluster, record=(yield _members(first.name)), changed=cluster.changed | {first.name, *others})

@@ -108,7 +108,7 @@ class RollBack:
             ahead = self.distribution.node_state(cluster.node(name), cluster).ahead
             run = f"test -e {ASIDE}/{back.generation}/complete && {ahead}"
             scripts[name] = run_step(Ask(title="check whether the restored data was served", run=run, check=False))
-        answers = yield Each(title="look for restored data", scripts=scripts)
+        answers = yield Each(title="check for restored data", scripts=scripts)
         return replace(back, was_ahead=back.was_ahead or any(answer.ok for answer in answers.values()))
 
     def _await_api(self, back: WayBack, servers: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, list[Exception]]:

@@ -49,7 +49,7 @@ def _ask(checks: list[Step]) -> Script[dict[str, Any]]:
 
 
 _MOUNTED = Do(
-    title="check whether the backup folder is mounted",
+    title="check whether the backup directory is mounted",
     unless=f"sh {SEND} 2>/dev/null",
     run=f"sh {SEND}",
     hint="if the directory is new, run `sloth backup create`; else mount it on that node. Then run `sloth backup schedule`",

@@ -69,7 +69,7 @@ def tell_nodes(context: RunContext, place: Place, silent: Mapping[str, Exception
 
 def forget_bases(context: RunContext) -> None:
     """Make the next copies full ones. Nodes cannot see that a base is damaged."""
-    forget = _TellNodes(Do(title="forget the bases", run=f"rm -f {BASES}"), "Ask for new bases")
+    forget = _TellNodes(Do(title="forget the previous full backups", run=f"rm -f {BASES}"), "Request new full backups")
     try:
         context.attempt([*connect_phases(context.tools), forget], context.cluster(as_recorded=True))
     except (SlothError, ManyErrors) as error:

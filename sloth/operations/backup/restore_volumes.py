@@ -210,7 +210,7 @@ class RestoreVolumes:
     def _restore(self, copy: VolumeCopy, cluster: Cluster) -> Generator[Order, Any, None]:
         """Fill the folder of this copy if it is missing or empty."""
         assert self._copies is not None  # noqa: S101  a survivor expects no copies
-        answers = yield Each(title=f"look for {copy.title}", scripts={copy.node: run_step(ask_for_folders([copy.path]))})
+        answers = yield Each(title=f"find {copy.title}", scripts={copy.node: run_step(ask_for_folders([copy.path]))})
         disk = read_disk(answers[copy.node].out)
         if disk is None:
             self.warnings.append(f"{copy.title} is not restored: its directory could not be checked")

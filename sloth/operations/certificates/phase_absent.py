@@ -20,7 +20,7 @@ class DeferRenewal:
     """Leave the certificates of silent members to the `up` after their return."""
 
     distribution: Distribution
-    title: str = "Note silent nodes"
+    title: str = "Record unreachable nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises UsageError, KubernetesError."""
@@ -33,7 +33,7 @@ class DeferRenewal:
 class DeferMeshKeys:
     """Leave the keys of silent nodes to the `up` after their return. Their old ones stop working with their peers' change."""
 
-    title: str = "Note silent nodes"
+    title: str = "Record unreachable nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises KubernetesError."""

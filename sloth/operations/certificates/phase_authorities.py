@@ -94,11 +94,11 @@ class RotateAuthorities:
         mark = f"{day:%Y%m%dT%H%M%SZ}"
         if isinstance(distribution, CrossSigns):
             pairs = _read_pairs(distribution.authorities(), distribution.authority_keys())
-            read = yield Each(title="read the authorities", scripts={server.name: pairs})
+            read = yield Each(title="read the CAs", scripts={server.name: pairs})
             made = {name: self.sign(f"{name} {mark}", old, key) for name, (old, key) in read[server.name].items()}
         else:
             paths = distribution.authorities()
-            read = yield Each(title="read the authorities", scripts={server.name: _read(list(paths.values()))})
+            read = yield Each(title="read the CAs", scripts={server.name: _read(list(paths.values()))})
             made = {}
             for name, old in zip(paths, read[server.name], strict=True):
                 new, key = self.make(f"{name} {day:%Y-%m-%d}")
@@ -120,7 +120,7 @@ class RotateAuthorities:
             cluster = yield from RenewKubelets(self.distribution).run(cluster)
         first = cluster.control_plane[0]
         spread = distribution.spread_authorities(first, cluster, replace(rotation, spared=self.spared))
-        yield Each(title="distribute the authorities", scripts={first.name: spread})
+        yield Each(title="distribute the CAs", scripts={first.name: spread})
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
 
@@ -130,7 +130,7 @@ def _follow_servers(
     """Return the rotation as far as it has really come, or None if a later one has replaced it: the record may be a copy."""
     name, path = next(iter(distribution.authorities().items()))
     authority = rotation.authorities[name]
-    signers = yield Each(title="read the authorities", scripts={node.name: _read([path]) for node in cluster.control_plane})
+    signers = yield Each(title="read the CAs", scripts={node.name: _read([path]) for node in cluster.control_plane})
     others = [server for server, texts in signers.items() if not _is_in_bundle(texts[0], authority.old + authority.new)]
     if len(others) == len(signers):
         yield Say(text="the cluster has other CAs than the unfinished rotation knows: starting a new one", warning=True)

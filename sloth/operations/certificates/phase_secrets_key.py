@@ -50,6 +50,9 @@ class RotateOwnKeys:
                 yield from guard_restart(distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
                 yield Each(title=f"restart {node.name}", scripts={node.name: distribution.take_secret_key(node, cluster)})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
-            yield Each(title="check that all servers agree", scripts={first.name: distribution.await_secret_key(first, cluster)})
+            yield Each(
+                title="check that all control-plane nodes have the same keys",
+                scripts={first.name: distribution.await_secret_key(first, cluster)},
+            )
         yield Say(text="all Secrets are now encrypted with a new key")
         return cluster

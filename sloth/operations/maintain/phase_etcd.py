@@ -40,7 +40,7 @@ class RunScheduledBackup:
         """Raises StepError, also for a partial backup."""
         # 75: the timer's own backup is under way, as at every full hour that both schedules name.
         run = f"until sh {PROGRAM} --send; do [ $? = 75 ] || exit 1; sleep 15; done"
-        step = Do(title="make a backup and send it", run=run, timeout=6 * 3600.0, hint="sloth backup create")
+        step = Do(title="create and upload a backup", run=run, timeout=6 * 3600.0, hint="sloth backup create")
         yield Each(title=self.title, scripts={self.node: once(step)})
         return cluster
 

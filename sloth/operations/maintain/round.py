@@ -114,10 +114,10 @@ class Round:
 class _WriteState:
     servers: Sequence[str]
     content: bytes
-    title: str = "Note the round"
+    title: str = "Record the maintenance run"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         # A `Put` would count as a change of the cluster, which takes its lock and outdates saved plans.
-        step = Feed(title="note the round", run=_WRITE, data=self.content, timeout=30.0)
+        step = Feed(title="record the maintenance run", run=_WRITE, data=self.content, timeout=30.0)
         yield Each(title=self.title, scripts={name: run_step(step) for name in self.servers}, gather=True)
         return cluster

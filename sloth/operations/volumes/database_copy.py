@@ -29,7 +29,7 @@ class OfferDatabase:
     title: str = "Prepare the database"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield api_order(f"label claim {self.result.claim}", None, cluster, self._label)
+        yield api_order(f"label PVC {self.result.claim}", None, cluster, self._label)
         return cluster
 
     def _label(self, client: Client, _say: object) -> bool:

@@ -43,7 +43,7 @@ class ResetVolumes:
         names = [name for name in self.names if name not in only_copies]
         servers = api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
-        targets = yield order(title="read the claims", work=partial(find_targets, names), changes=False)
+        targets = yield order(title="read the PVCs", work=partial(find_targets, names), changes=False)
         gone = {view.volume.name for view in self.views if view.state == "lost"}
         intact = [target.volume.title for target in targets if target.volume.name not in gone]
         lost = [*(str(target.volume) for target in targets), *(f"the waiting backup of {x.volume.title}" for x in waiting)]

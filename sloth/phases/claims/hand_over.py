@@ -97,7 +97,7 @@ def settle_moves(cluster: Cluster) -> PhaseRun:
     for note in list_loss_notes(cluster.record):
         if (note.volume, note.node, note.path) not in moved:
             continue
-        title = f"look at the volume of {note.as_volume().title}"
+        title = f"inspect the volume of {note.as_volume().title}"
         if note.successor and not (yield api_order(title, working_server(cluster), cluster, partial(take_back_exchange, note))):
             cluster = yield from carry_out_exchange(note, cluster)
         cluster = replace(cluster, record=(yield UpdateRecord(change=partial(without_loss_notes, volumes=[note.volume]))))
@@ -107,7 +107,7 @@ def settle_moves(cluster: Cluster) -> PhaseRun:
 def reunite_claims(names: Collection[str], login_for: LoginFor, view: TransferView, cluster: Cluster) -> PhaseRun:
     """Migrate the PVCs that an interrupted migration left on these nodes, if other PVCs of the same pods have already moved."""
     work = partial(_list_left_behind, [note for note in list_move_notes(cluster.record) if note.node in names])
-    volumes = yield api_order("read the claims", working_server(cluster), cluster, work, changes=False)
+    volumes = yield api_order("read the PVCs", working_server(cluster), cluster, work, changes=False)
     plan = yield from plan_moves(volumes, [describe_departure(names, cluster)], login_for, cluster)
     for obstacle in plan.obstacles.values():
         yield Say(text=f"a pod's PVCs are on two nodes, and {obstacle}", warning=True)

@@ -38,7 +38,7 @@ def mark_folder(node: str, path: str, claim: str) -> Generator[Order, Any, None]
     """Record on the node that this directory belongs to the PVC. Call this before any pod can write to the directory."""
     # The leading newline terminates any line that a full disk cut short.
     append = f"printf '\\n%s %s %s\\n' \"$(date +%s.%N)\" {quote(claim)} {quote(path.rstrip('/'))} >>{MARKS}"
-    step = Do(title=f"note the claim of {path}", run=f"mkdir -p -m 0700 {RUN} && {append} && sync {MARKS} {RUN}")
+    step = Do(title=f"record the PVC of {path}", run=f"mkdir -p -m 0700 {RUN} && {append} && sync {MARKS} {RUN}")
     yield Each(title=step.title, scripts={node: once(step)})
 
 
@@ -56,7 +56,7 @@ class RenewMarks:
     The list needs an update after a restore and on a new machine.
     """
 
-    title: str = "Note the folders of claims"
+    title: str = "Record the directories of PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Update the marks on all reachable nodes. Raises SlothError."""

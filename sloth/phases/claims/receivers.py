@@ -127,7 +127,7 @@ def plan_moves(
     if not volumes:
         return plan
     read = partial(read_objects, {volume.claim.partition("/")[0] for volume in volumes if volume.bound})
-    objects: Objects = yield api_order("read the claims", working_server(cluster), cluster, read, changes=False)
+    objects: Objects = yield api_order("read the PVCs", working_server(cluster), cluster, read, changes=False)
     ready = {name for name, item in objects.nodes.items() if is_ready(item) and cluster.answers(name)}
     holders = {volume.nodes[0] for volume in volumes if cluster.answers(volume.nodes[0])}
     plan.sources = yield from reach_leaving(holders & objects.nodes.keys(), login_for, cluster)
@@ -234,7 +234,7 @@ def _ask_for_rooms(
 ) -> Generator[Order, Any, dict[tuple[str, str], Room]]:
     """Return the free space for each volume on each node, keyed by node name and volume name."""
     steps: list[Step] = [ask_for_room(name_moved_folder(volume.path, volume.nodes[0])) for volume in volumes]
-    answers = yield from _ask_nodes("look for room for volumes", dict.fromkeys(names, steps))
+    answers = yield from _ask_nodes("check the free space for volumes", dict.fromkeys(names, steps))
     rooms = {}
     for name, results in answers.items():
         for volume, result in zip(volumes, results, strict=True):

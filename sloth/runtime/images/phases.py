@@ -59,7 +59,7 @@ class Load:
         for archive in self.archives:
             label = f"{LABEL}={mark(archive.sha256)}"
             there = " && ".join(f"{ctr} images ls name=={quote(name)} | grep -qF {label}" for name in archive.names)
-            known = yield from run_step(Ask(title="look for the images", run=there, check=False))
+            known = yield from run_step(Ask(title="check for the images", run=there, check=False))
             if not known.ok:
                 yield import_steps(ctr, str(archive.path), archive.sha256, archive.names)
 

@@ -24,7 +24,7 @@ shop = test_cases.shop
 
 def test_nodes_store_the_copy_under_a_name_that_their_key_allows_and_no_cleanup_takes(shop, monkeypatch):
     monkeypatch.delattr(FolderPlace, "store_stream")
-    shop.run(REPLACE, lambda title: "note the copy" in title)
+    shop.run(REPLACE, lambda title: "record the volume backup" in title)
     assert shop.killed and not shop.world.host("work-2").has(SIGNING_KEY), shop.history[-1]
     remove_unfinished(FolderPlace(shop.place), "shop")
     [copy] = shop.place.glob("*.cms")

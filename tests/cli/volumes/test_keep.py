@@ -85,7 +85,7 @@ def is_kept(world, old):
     return machine(world, "work-1") != old and world.host("work-1").facts.get("data") == "orders" and not waiting
 
 
-@pytest.mark.parametrize("step", ["note the copy", "evict work-1", "install runtime", "unpack /", "work-1: join"])
+@pytest.mark.parametrize("step", ["record the volume backup", "evict work-1", "install runtime", "unpack /", "work-1: join"])
 def test_repeated_command_finishes_with_the_data(world, envelope, step):
     old = machine(world, "work-1")
     cut_off(world, envelope, lambda what: step in what)

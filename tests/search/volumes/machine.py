@@ -16,7 +16,9 @@ from tests.search.volumes.shop import Shop
 CLAIMS = st.sampled_from(["orders", "photos"])
 WORKERS = st.sampled_from(["work-1", "work-2"])
 # A number of steps, or a part of a step's title: the moments at which data has one copy are few among many.
-MOMENTS = st.sampled_from(["deleted work", "made work", "dismiss", "note the copy", "unpack ", "in place", "download", "halt"])
+MOMENTS = st.sampled_from(
+    ["deleted work", "made work", "dismiss", "record the volume backup", "unpack ", "in place", "download", "halt"]
+)
 KILLS = st.none() | MOMENTS | st.integers(0, 90)
 ASKING = ("up", "recover", "nodes replace", "nodes add", "backup restore", "volumes restore", "certs rotate")
 NOISES = ["echo Welcome", "printf 'no newline'", "echo warning >&2", "trap 'echo Goodbye' EXIT"]

@@ -255,7 +255,7 @@ def test_breaks_of_the_line_do_not_end_the_move(shop, monkeypatch):
         if moments and moments[0] in title:
             raise ConnectError("connect/unreachable", f"timed out at {moments.pop(0)}", hint="sloth status")
 
-    old, moments = shop.disk("work-2"), ["send PVC", "receive PVC", "copy PVC", "compare PVC", "users of", "in place"]
+    old, moments = shop.disk("work-2"), ["send PVC", "receive PVC", "copy PVC", "compare PVC", "containers that use", "in place"]
     monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
     assert shop.run(REMOVE, break_once).exit_code == 0 and not moments
     assert_handed_over(shop, old)

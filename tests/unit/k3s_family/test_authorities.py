@@ -39,7 +39,7 @@ def applied(plugin, stage, name, **answers):
     of = cluster(plugin, 3, 1)
     return run(
         plugin.apply_authorities(of.node(name), of, rotation(stage)),
-        {"read the installed authorities": Result(exit=1), **answers},
+        {"read the installed CAs": Result(exit=1), **answers},
     )
 
 
@@ -78,7 +78,7 @@ def test_the_first_server_alone_loads_them_for_all(plugin):
     assert isinstance(trust["server-ca.key"], Secret) and trust["server-ca.key"] == PAIRS["server"].key
     for name in NODES[1:]:
         assert not [step for step in applied(plugin, "trust", name).steps if isinstance(step, Put)]
-    text = applied(plugin, "trust", "control-1").text("load the authorities into the datastore")
+    text = applied(plugin, "trust", "control-1").text("load the CAs into the datastore")
     at = f"{variant_of(plugin).data}/server/sloth-authorities"
     assert (
         text
@@ -89,7 +89,7 @@ def test_the_first_server_alone_loads_them_for_all(plugin):
 
 @both
 def test_what_is_loaded_already_is_not_loaded_again(plugin):
-    done = applied(plugin, "trust", "control-1", **{"read the installed authorities": Result(exit=0)})
+    done = applied(plugin, "trust", "control-1", **{"read the installed CAs": Result(exit=0)})
     assert not [step for step in done.steps if isinstance(step, Put)]
     assert "restart" in done.titles[-2], "it may not have started with it"
 
@@ -115,9 +115,7 @@ def test_a_token_names_the_root(plugin, tmp_path):
     root = x509.load_pem_x509_certificates(PAIRS["server"].new.encode())[1]
     assert fingerprint(PAIRS["server"]) == hashlib.sha256(root.public_bytes(Encoding.DER)).hexdigest()
     for name, path in (("control-2", variant.server_token), ("work-1", variant.agent_token)):
-        step = next(
-            each for each in applied(plugin, "trust", name).steps if each.title == "update the token for the new authority"
-        )
+        step = next(each for each in applied(plugin, "trust", name).steps if each.title == "update the token for the new CA")
         file = tmp_path / name
         for before, after in (
             (f"K10{'a' * 64}::node:pass:word\n", f"K10{fingerprint(PAIRS['server'])}::node:pass:word\n"),
@@ -133,7 +131,7 @@ def test_a_token_names_the_root(plugin, tmp_path):
 def test_pods_are_recreated_before_the_old_ones_go(plugin):
     of = cluster(plugin, 3, 1)
     titles = {stage: run(plugin.spread_authorities(of.nodes[0], of, rotation(stage))).titles for stage in STAGES}
-    assert titles["trust"] == ["wait until every namespace has the authorities", "roll the pods"]
+    assert titles["trust"] == ["wait until every namespace has the CAs", "recreate the pods of workloads"]
     assert titles["drop"] == titles["trust"][:1]
     assert titles["leaves"] == titles["nodes"] == []
 
@@ -193,16 +191,16 @@ class Machines:
 
     def _step(self, step, node, stage):
         match step:
-            case Ask(title="read its authorities") | Ask(title="read the installed authorities"):
+            case Ask(title="read the node's CAs") | Ask(title="read the installed CAs"):
                 return Result(exit=0 if self.started[node] == stage else 1)
             case Put():
                 self.staged.add(step.path.rpartition("/tls/")[2])
-            case Do(title="load the authorities into the datastore"):
+            case Do(title="load the CAs into the datastore"):
                 expected = {f"{file}.{end}" for file in FILES for end in (("crt", "key") if stage == "trust" else ("crt",))}
                 assert expected <= self.staged, "nothing is loaded before all of it is there"
                 self.stored, self.staged = stage, set()
                 self.log.append("load")
-            case Do(title="update the token for the new authority" | "request a new certificate for the supervisor"):
+            case Do(title="update the token for the new CA" | "request a new certificate for the supervisor"):
                 pass
             case Do() if step.title.startswith("restart "):
                 self.started[node] = self.stored

@@ -275,7 +275,7 @@ def test_a_worker_belongs_to_the_control_plane_whose_token_it_has(plugin: Distri
     assert isinstance(token.content, Secret)
     for text, known in ((token.content.reveal(), True), ("K10ab::node:of-after-a-rotation", False)):
         said = f"{hashlib.sha256(text.encode()).hexdigest()}  {token.path}"
-        assert run(plugin.belongs(worker, of, INFO), {"check whether its token is valid": said}).value is known
+        assert run(plugin.belongs(worker, of, INFO), {"check whether the node's token is valid": said}).value is known
 
 
 @both
@@ -299,7 +299,7 @@ def test_a_member_that_is_alone_already_is_left_alone(plugin: Distribution) -> N
         "check whether etcd has a single member"
     ]
     done = run(plugin.force_alone(of.nodes[0], of), {"check whether etcd has a single member": Result(exit=1)})
-    assert done.titles.index("keep a copy of etcd's data") < done.titles.index("restart etcd with a single member")
+    assert done.titles.index("save etcd's current data") < done.titles.index("restart etcd with a single member")
     assert "restore-path" not in done.text("restart etcd with a single member")
 
 
@@ -355,7 +355,7 @@ def test_etcd_has_ended_before_its_data_is_copied(tmp_path: Path) -> None:
     """RKE2's etcd is a pod: it outlives the unit."""
     of = cluster(RKE2, 3, 0)
     steps = run(RKE2.force_alone(of.nodes[0], of), {"check whether etcd has a single member": Result(exit=1)}).steps  # type: ignore[attr-defined]
-    (keep,) = [step for step in steps if isinstance(step, Do) and step.title == "keep a copy of etcd's data"]
+    (keep,) = [step for step in steps if isinstance(step, Do) and step.title == "save etcd's current data"]
     data = tmp_path / "var/lib/rancher/rke2/server/db/etcd"
     (data / "member").mkdir(parents=True)
     (data / "config").write_text("")

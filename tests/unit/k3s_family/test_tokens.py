@@ -20,7 +20,7 @@ both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 ROOT = f"K10{'ab' * 32}"
 BEGUN = JoinTokens(id="20260102T030405Z", agent=Secret("agents-new", known=False))
 MADE = JoinTokens(id=BEGUN.id, agent=BEGUN.agent, server=Secret(f"{ROOT}::server:servers-new", known=False))
-READ = {"read the servers' token": f"{ROOT}::server:servers-new\n"}
+READ = {"read the new server token": f"{ROOT}::server:servers-new\n"}
 
 
 def puts(done):
@@ -87,7 +87,7 @@ def test_the_agents_password_is_in_the_file_when_the_command_reads_it(tmp_path, 
 @pytest.mark.parametrize("said", ["", "K10short::server:x", "a password"])
 def test_an_answer_that_is_no_token_is_refused(plugin, said):
     of = cluster(plugin, 3, 1)
-    error = run(plugin.new_tokens(of.nodes[0], of, BEGUN), {"read the servers' token": said}).error
+    error = run(plugin.new_tokens(of.nodes[0], of, BEGUN), {"read the new server token": said}).error
     assert isinstance(error, KubernetesError) and error.code == "kubernetes/no-join-token"
 
 
@@ -158,7 +158,7 @@ class Server:
                     self.files["note"] = step.run.split("'")[1]
             case Wait():
                 assert self.started[0] == self.files["agent"]
-            case Ask(title="read the servers' token"):
+            case Ask(title="read the new server token"):
                 return Result(out=self.opens)
             case _:
                 raise AssertionError(f"unexpected: {step.title}")

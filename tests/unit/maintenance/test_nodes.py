@@ -112,7 +112,9 @@ def run(phase, cluster):
             said.append(order.text)
         elif isinstance(order, Each):
             for name, script in order.scripts.items():
-                sent.setdefault(name, []).extend(rehearse(keep_result(name, script), {"read a secret for rounds": "held"}))
+                sent.setdefault(name, []).extend(
+                    rehearse(keep_result(name, script), {"read a secret for maintenance runs": "held"})
+                )
 
 
 @pytest.mark.parametrize("workers", [False, True])

@@ -24,7 +24,7 @@ from tests.kube.addons.test_clouds import cluster_of, text
 COVERS = ("sloth/phases/private_address.py",)
 
 ADDRESS, PEER, ROUTER = "10.110.0.2", "10.110.0.3", "10.110.0.1"
-QUESTION = "look for the private address"
+QUESTION = "find the private address"
 # The peer lies behind the router, and answers no ARP request on the link. `pod0` has a random address that is nearly right.
 NETWORK = f"""
 mount -t tmpfs tmpfs /run

@@ -29,12 +29,12 @@ def test_only_announced_folders_that_the_cluster_made_on_that_host_go():
         replace(ours, path="/disk/pvc-*"),
     )
     answers = {
-        "ask whose the host is": f"host.owner={owner(host, made)}",
+        "check which cluster owns the host": f"host.owner={owner(host, made)}",
         "remove what sloth installed, restore what was there": "kept /disk/pvc-2: nothing shows that it is a volume of this node",
     }
     driver, cleaned = Driver(made.record, lambda _node, step: answers.get(step.title, "")), []
     driver.follow(CleanHosts(KUBEADM, report=cleaned.append).run(replace(made, nodes=(host,), lost_volumes=lost)))
-    [noted] = [step.run for _, steps in driver.trips for step in steps if step.title == "note the node's volumes"]
+    [noted] = [step.run for _, steps in driver.trips for step in steps if step.title == "record the node's volumes"]
     assert noted == f"sh {SCRIPT} volumes /disk/pvc-1 /disk/pvc-1.before-20260101T000000Z"
     assert cleaned[0].restored and list(filter(cleaned[0].keeps, lost)) == [unknown, hand_made]
 

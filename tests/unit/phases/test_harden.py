@@ -116,7 +116,7 @@ def test_kubelets_are_signed_first_and_nodes_change_one_at_a_time():
     kept = next(place for place, order in enumerate(driver.orders) if isinstance(order, UpdateRecord))
     assert driver.orders[kept - 1].title == "install the kubelets' certificates"
     assert [list(order.scripts) for order in driver.orders[kept:] if isinstance(order, Each)] == [[name] for name in NODES]
-    assert done_on(driver, "wait until the kubelet answers") == list(NODES)
+    assert done_on(driver, "wait until the kubelet responds") == list(NODES)
     again = Driver(done.record)
     again.follow(iter_each(preparations(KUBEADM, done.nodes, done)))
     assert done_on(again, "stamp prepare") == []

@@ -46,7 +46,9 @@ def said(driver):
 
 
 def clean(answer, of=OURS):
-    driver = Driver(record=of.record, answer=lambda name, step: answer if step.title == "ask whose the host is" else "")
+    driver = Driver(
+        record=of.record, answer=lambda name, step: answer if step.title == "check which cluster owns the host" else ""
+    )
     driver.follow(CleanHosts(Tiny()).run(of))
     return driver
 
@@ -89,7 +91,7 @@ def test_only_existing_hosts_are_asked():
 @pytest.mark.parametrize("answer", ["", f"host.owner={owner(HOST, NAMESAKE)}\nhost.prepared=yes", "host.unnoted=w-1"])
 def test_down_only_reads_hosts_that_are_not_ours(answer):
     driver = clean(answer)
-    assert driver.titles("w-1") == [["ask whose the host is"]]
+    assert driver.titles("w-1") == [["check which cluster owns the host"]]
     assert bool(said(driver)) == bool(answer)
 
 
@@ -106,7 +108,7 @@ def test_files_that_an_earlier_phase_wrote_are_not_called_the_hosts_own():
             return [Put(path=path, content="") for path in OUTBOUND_FILES]
 
     def answer(name, step):
-        return "\n".join(path for path in OUTBOUND_FILES if "in the way" in step.title and path in step.run)
+        return "\n".join(path for path in OUTBOUND_FILES if "conflicting files" in step.title and path in step.run)
 
     driver = Driver(record=OURS.record, answer=answer)
     driver.follow(Prepare(BehindProxy()).run(OURS))
@@ -114,11 +116,13 @@ def test_files_that_an_earlier_phase_wrote_are_not_called_the_hosts_own():
 
 
 def test_prepare_notes_paths_first_and_announces_replaced_files():
-    driver = Driver(record=OURS.record, answer=lambda name, step: "/usr/local/bin/tiny" if "in the way" in step.title else "")
+    driver = Driver(
+        record=OURS.record, answer=lambda name, step: "/usr/local/bin/tiny" if "conflicting files" in step.title else ""
+    )
     driver.follow(Prepare(Tiny()).run(OURS))
     assert said(driver) == ["w-1: sloth replaces /usr/local/bin/tiny, and puts them back when the host leaves"]
     trip, history = driver.trips[-1][1][:-7], driver.trips[-1][1][-7:]
     assert {"/var/lib/sloth/history", "/etc/systemd/system/sloth-history.timer"} <= set(history[1].run.split())
     steps = {step.title: step for step in trip}
-    assert list(steps).index("note what the host has") < list(steps).index("write /usr/local/bin/tiny")
-    assert {"/usr/local/bin/tiny", "/var/lib/tiny"} <= set(steps["note what the host has"].run.split())
+    assert list(steps).index("record the host's existing files") < list(steps).index("write /usr/local/bin/tiny")
+    assert {"/usr/local/bin/tiny", "/var/lib/tiny"} <= set(steps["record the host's existing files"].run.split())

@@ -52,4 +52,4 @@ def test_what_the_guard_refuses_is_refused_first():
 def test_where_no_voting_member_goes_no_room_is_needed(leaving, members):
     player = Full(members)
     player.play(LeaveCheck(WithEtcd(), (leaving,)), cluster(*NAMES, states=STATES))
-    assert not [title for title, *_ in titles(player) if "room" in title]
+    assert not [title for title, *_ in titles(player) if "free space" in title]

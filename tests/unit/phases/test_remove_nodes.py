@@ -115,7 +115,7 @@ def test_an_existing_host_is_cleaned_where_the_record_has_it():
     (login,) = order.logins
     assert (login.node, login.address, login.port, login.user) == ("metal-a", "192.0.2.9", 2222, "ops")
     assert login.host_keys == ("ssh-ed25519 AAAA",) and 0 < login.patience < 60
-    assert next(player.of(Each)[2].scripts["metal-a"]).title == "ask whose the host is"
+    assert next(player.of(Each)[2].scripts["metal-a"]).title == "check which cluster owns the host"
     assert player.of(Say) == [] and "metal-a" not in {each.name for each in end.record.leases}
 
 

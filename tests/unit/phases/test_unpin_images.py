@@ -46,7 +46,7 @@ def list_trips(made):
         ({"example.com/own:1": PINNED, TRAEFIK: PINNED}, {"delivered": ARCHIVE}, {}, []),
         ({TRAEFIK: PINNED}, NOTED, {}, [f"unpin {TRAEFIK}"]),
         ({TRAEFIK: PINNED}, NOTED, INSTALLED, []),
-        ({TRAEFIK: PINNED}, {f"archive.{ARCHIVE}": "stamped"}, INSTALLED, [f"note {ARCHIVE}"]),
+        ({TRAEFIK: PINNED}, {f"archive.{ARCHIVE}": "stamped"}, INSTALLED, [f"record {ARCHIVE}"]),
         ({TRAEFIK: PINNED}, {f"archive.{ARCHIVE}": "noted"}, INSTALLED, []),
         (
             {TRAEFIK: PINNED, TWIN: PINNED},

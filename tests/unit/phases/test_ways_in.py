@@ -75,7 +75,7 @@ def test_peers_are_applied_only_when_all_have_them_and_the_relayed_node_can_do_i
     driver = Driver(made.record, lambda _name, step: "end" * (step.title == "test mesh peers"))
     driver.follow(connect(made, made.nodes))
     order = [(name, steps[-1].title) for name, steps in driver.trips]
-    assert order[0] == ("home-1", "apply the peers if the mesh is cut")
+    assert order[0] == ("home-1", "apply the peers if the mesh disconnects")
     assert order[2:4] == [("cp-1", "apply the peers"), ("home-1", "apply the peers")]
 
 
@@ -110,7 +110,7 @@ def drive_cleaning(made, through, fails=lambda _name, _title: False):
     def answer(name, step):
         if fails(name, step.title):
             return ConnectError("connect/unreachable", f"{name} does not respond", hint="sloth status")
-        is_question = step.title == "ask whose the host is"
+        is_question = step.title == "check which cluster owns the host"
         return Result(out=f"host.owner={owner(made.node(name), made)}" * is_question, through=through.get(name, ""))
 
     return Driver(made.record, answer)

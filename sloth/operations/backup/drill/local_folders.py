@@ -25,7 +25,7 @@ class UseLocalFolders:
 
     claims: Collection[str]
     node: str
-    title: str = "Give PVCs local folders"
+    title: str = "Give PVCs local directories"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises SlothError if the API does not answer."""

@@ -32,7 +32,7 @@ class WriteKubeconfig:
 
     path: Path
     certificate: Path  # both ends of a connection to the published port show it
-    title: str = "Kubeconfig of the copy"
+    title: str = "Kubeconfig of the drill cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raises StateError."""

@@ -89,7 +89,7 @@ class StartWorkloads:
         since: dict[tuple[str, str, str, float], float] = {}
         pause = 0.0
         while True:
-            workloads = yield api_order("look at workloads", None, cluster, partial(self._look, pause), changes=False)
+            workloads = yield api_order("inspect workloads", None, cluster, partial(self._look, pause), changes=False)
             began = time.monotonic()
             yield from self._supply_images(workloads, cluster.architecture(self.node))
             deadline += time.monotonic() - began  # a download is not the workloads' delay

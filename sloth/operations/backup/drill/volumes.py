@@ -24,10 +24,10 @@ class ListClaims:
     """`sources`: each claim that has a volume -> what serves it outside the nodes, or "" for a folder of a node."""
 
     sources: dict[str, str] = field(default_factory=dict)
-    title: str = "Claims of the copy"
+    title: str = "PVCs of the drill cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield api_order("list claims", None, cluster, self._list, changes=False)
+        yield api_order("list PVCs", None, cluster, self._list, changes=False)
         return cluster
 
     def _list(self, client: Client, _say: object) -> None:

@@ -82,11 +82,11 @@ class StartJob:
     fields: Mapping[str, str]  # for the manifest
     usable: str  # see `list_usable`
     is_relayed: bool = False
-    title: str = "Start copying volumes"
+    title: str = "Start the volume backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         server = server_of(cluster)
-        answers = yield Each(title="look for a way to the place", scripts={server.name: self._adopt_and_check()})
+        answers = yield Each(title="find a route to the backup location", scripts={server.name: self._adopt_and_check()})
         obstacle = answers[server.name]
         self.is_relayed = bool(obstacle)
         if obstacle and cluster.spec.backup.to:

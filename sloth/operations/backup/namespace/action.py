@@ -74,7 +74,7 @@ def restore_namespace(options: Options, request: Request) -> Outcome:
         guard_protection(options, loaded, "its objects cannot be overwritten")
     place = open_location(options, loaded)
     with run_context(options, loaded, Command("restore-namespace", RECOVERING)) as context, as_one_run(context) as failures:
-        begun = _use_api(context, "Look at the namespace", lambda client: _await_namespace(client, context, request.namespace))
+        begun = _use_api(context, "Inspect the namespace", lambda client: _await_namespace(client, context, request.namespace))
         if begun and not request.backup:
             options.user.notify(f"continuing the unfinished restore of {begun}")
         saved = find_namespace(context, place, request.namespace, request.backup or begun, allowed=request.allow_data_loss)

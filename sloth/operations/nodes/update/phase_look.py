@@ -66,7 +66,7 @@ class FindUpdates:
     note: str  # of this update on the nodes that it cordons
     updates: dict[str, Updates] = field(default_factory=dict)
     overview: Overview = field(default_factory=Overview)
-    title: str = "Look for updates"
+    title: str = "Find updates"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Changes only the package lists. Raises StepError if a source fails."""

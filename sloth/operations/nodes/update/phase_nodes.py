@@ -103,7 +103,7 @@ class UpdateNodes:
                 yield from turn.drain(cluster, to_reboot, reboots=True)
                 yield from self._guard(cluster, server, to_reboot)
             if to_reboot == [self.own]:
-                yield Each(title=f"order the reboot of {self.own}", scripts={self.own: begin_reboot(OWN_REBOOT_DELAY)})
+                yield Each(title=f"schedule the reboot of {self.own}", scripts={self.own: begin_reboot(OWN_REBOOT_DELAY)})
                 self.rebooted.append(self.own)
                 return cluster
             cluster, lost = yield from self._reboot(cluster, server, to_reboot)
@@ -151,7 +151,7 @@ class UpdateNodes:
         """Return a server's steps that prove the node alive: Kubernetes shows a lost one as Ready for 50 s."""
         node = cluster.node(name)
         answers = Wait(
-            title=f"wait until {name} answers through the mesh",
+            title=f"wait until {name} responds through the mesh",
             until=f"curl -sk -m 3 -o /dev/null https://{node.mesh_address}:{KUBELET_PORT}/healthz",
             timeout=300.0,
             hint="sloth health",

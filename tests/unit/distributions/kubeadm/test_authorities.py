@@ -56,7 +56,7 @@ def test_each_stage_is_one_round_trip_and_noted_last(stage, name):
     last = done.steps[-1]
     assert isinstance(last, Put) and last.path == "/etc/sloth/kubeadm/authorities"
     assert last.content == f"20260102T030405Z {stage}\n"
-    assert run(KUBEADM.has_authorities(OF.nodes[0], rotation(stage)), {"read its authorities": last.content.strip()}).value
+    assert run(KUBEADM.has_authorities(OF.nodes[0], rotation(stage)), {"read the node's CAs": last.content.strip()}).value
 
 
 @pytest.mark.parametrize("stage", ["trust", "leaves", "drop"])
@@ -74,11 +74,11 @@ def test_a_control_plane_trusts_and_signs_as_the_stage_says(stage):
         assert all(step.mode == 0o600 for step in keys.values())
     else:
         assert not keys, "the key stays with the certificate that signs"
-    assert ("sign with the new authorities" in done.titles) == (stage == "leaves")
+    assert ("sign with the new CAs" in done.titles) == (stage == "leaves")
     # kubeadm writes one certificate alone into kubeconfigs: it must be corrected after, and before anybody restarts.
     order = done.titles
     if stage == "leaves":
-        assert order.index("sign with the new authorities") < order.index("update the kubeconfigs")
+        assert order.index("sign with the new CAs") < order.index("update the kubeconfigs")
     assert order.index("update the kubeconfigs") < order.index("restart etcd") < order.index("restart kube-apiserver")
 
 
@@ -113,9 +113,9 @@ def test_pods_are_recreated_once_before_they_meet_the_new_ones():
     server = OF.nodes[0]
     titles = {stage: run(KUBEADM.spread_authorities(server, OF, rotation(stage))).titles for stage in STAGES}
     assert titles["trust"] == [
-        "wait until every namespace has the authorities",
+        "wait until every namespace has the CAs",
         "update the cluster information for joining nodes",
-        "roll the pods",
+        "recreate the pods of workloads",
     ]
     assert titles["drop"] == titles["trust"][:2]
     assert titles["leaves"] == titles["nodes"] == []
@@ -241,7 +241,7 @@ def test_workloads_come_back_and_those_that_were_recreated_are_left_alone(name, 
         "DaemonSet shop manual <none> <none>",
     ]
     (tmp_path / "list").write_text("\n".join(rows) + "\n")
-    text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("roll the pods")
+    text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("recreate the pods of workloads")
     done = shell(text, kubectl=WORKLOADS)
     assert done.returncode == code
     patched = (tmp_path / "patched").read_text()
@@ -260,7 +260,7 @@ def test_kube_proxy_is_back_before_the_pods_behind_services_go(shell, tmp_path):
         "DaemonSet    shop          ingress      <none>   <none>",
     ]
     (tmp_path / "list").write_text("\n".join(rows) + "\n")
-    text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("roll the pods")
+    text = run(KUBEADM.spread_authorities(OF.nodes[0], OF, rotation("trust"))).text("recreate the pods of workloads")
     assert shell(text, kubectl=WORKLOADS).returncode == 0
     calls = re.findall(r"(patch|status) \w+[ /](\S+)", (tmp_path / "calls").read_text())
     assert calls[:2] == [("patch", "kube-proxy"), ("status", "kube-proxy")]

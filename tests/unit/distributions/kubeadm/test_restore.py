@@ -95,8 +95,8 @@ def test_the_text_that_halts_is_a_shell_program():
 def test_forcing_is_for_one_start_only(alone):
     answers = {"check whether etcd has a single member": Result(exit=0 if alone else 1)}
     done = run(KUBEADM.force_alone(FIRST, THREE), answers)
-    forced = [title for title in done.titles if title in ("keep a copy of etcd's data", "restart etcd with a single member")]
-    assert forced == ([] if alone else ["keep a copy of etcd's data", "restart etcd with a single member"])
+    forced = [title for title in done.titles if title in ("save etcd's current data", "restart etcd with a single member")]
+    assert forced == ([] if alone else ["save etcd's current data", "restart etcd with a single member"])
     assert done.titles[-2:] == ["restore etcd's normal start", "wait for the API server of this node"]
 
 

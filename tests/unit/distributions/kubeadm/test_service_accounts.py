@@ -37,7 +37,7 @@ def test_keys_are_read_back_as_they_were_written():
     steps, _ = play(KUBEADM.apply_token_keys(NODE, frozenset({OLD, NEW}), Secret("k", known=False)))
     public, private = (step for step in steps if isinstance(step, Put))
     assert isinstance(private.content, Secret) and private.mode == 0o600
-    assert (steps[0].title, steps[-1].title) == ("note that a restart is due", "note the restart")
+    assert (steps[0].title, steps[-1].title) == ("record that a restart is due", "record the restart")
     _, keys = play(KUBEADM.read_token_keys(), public.content.strip(), NEW.strip(), "")
     assert (keys.trusted, keys.signer) == ({OLD, NEW}, NEW)
 
