@@ -59,32 +59,32 @@ ui: install $(VENV)/web ## open the web UI on a simulated cluster; needs no Dock
 	$(BIN)/sloth ui --demo
 
 prerequisites: $(VENV)/pyvenv.cfg
-	@$(BIN)/python -m tests.prerequisites
+	@$(BIN)/python -m tests.runner.prerequisites
 
 test: prerequisites setup ## linter, types, unit tests, the quick start on real nodes; or other suites: make test SUITES=long/backup
-	$(BIN)/python -m tests.run $(or $(strip $(SUITES)),test) $(if $(SINCE),--base $(SINCE)) $(if $(filter 1,$(LIST)),--list)
+	$(BIN)/python -m tests.runner $(or $(strip $(SUITES)),test) $(if $(SINCE),--base $(SINCE)) $(if $(filter 1,$(LIST)),--list)
 
 gate: ## make test, the slower unit tests, and short tests with real programs
 
 all: ## every suite (more than a day); a release needs only make test SUITES=release
 
 suites: setup ## list the suites, their estimated minutes, and what they cover
-	@$(BIN)/python -m tests.run
+	@$(BIN)/python -m tests.runner
 
 owed: setup ## run the long suites that the changes since main owe: make owed [LIST=1] [SINCE=origin/main]
-	@$(BIN)/python -m tests.run --since $(or $(strip $(SINCE)),main) $(if $(filter 1,$(LIST)),--list)
+	@$(BIN)/python -m tests.runner --since $(or $(strip $(SINCE)),main) $(if $(filter 1,$(LIST)),--list)
 
 gate all $(GROUPS): prerequisites setup
-	$(BIN)/python -m tests.run $@
+	$(BIN)/python -m tests.runner $@
 
 accept: setup ## try a cluster's life on your own account: make accept PROVIDER=hcloud [DISTRIBUTION=k3s] [ADDONS=cilium,flux] [SETTINGS=FILE] [YES=1]
 	$(BIN)/python -m tools.accept $(if $(PROVIDER),--provider $(PROVIDER)) $(if $(DISTRIBUTION),--distribution $(DISTRIBUTION)) $(if $(ADDONS),--addons "$(ADDONS)") $(if $(SETTINGS),--settings "$(SETTINGS)") $(if $(filter 1,$(YES)),--yes)
 
 quick: lint ## ruff, and the toy tests that cover what is not committed yet: make quick [LIST=1] [SINCE=main]
-	$(BIN)/python -m tests.quick $(if $(SINCE),--since $(SINCE)) $(if $(filter 1,$(LIST)),--list)
+	$(BIN)/python -m tests.runner.quick $(if $(SINCE),--since $(SINCE)) $(if $(filter 1,$(LIST)),--list)
 
 planted: setup ## check that make quick finds planted faults: make planted [FAULTS="quorum old-state"]
-	$(BIN)/python -m tests.planted $(FAULTS)
+	$(BIN)/python -m tests.runner.planted $(FAULTS)
 
 check: lint types imports scripts shellcheck ## ruff, mypy, import contracts, the same for JavaScript, and ShellCheck
 
@@ -108,7 +108,8 @@ vendor: setup ## bundle the browser's libraries again (needs Node.js)
 	$(BIN)/python -m tools.web vendor
 
 explore: setup ## property tests with new random examples, and the long searches for losses
-	SLOTH_EXPLORE=1 $(BIN)/pytest -q -n 2 --dist worksteal -m "hypothesis and not kube" tests/unit tests/contract tests/cli tests/compat tests/packaging tests/kube
+	SLOTH_EXPLORE=1 $(BIN)/pytest -q -n 2 --dist worksteal -m "hypothesis and not kube" tests/unit tests/contract tests/cli tests/compat tests/packaging tests/kube \
+		tests/applications/kube tests/applications/unit
 	SLOTH_EXPLORE=1 $(BIN)/pytest -q -n 2 --dist worksteal --timeout=0 tests/search
 
 bench: setup ## run the benchmarks; results in docs/benchmarks/

@@ -14,7 +14,7 @@ from sloth.node_setup import state_copy
 from sloth.testing.host import FakeHost
 from tests.kube.workloads.conftest import eventually
 from tests.tools import system
-from tests.unit.app.toy_state import folder_of
+from tests.unit.commands.toy_state import folder_of
 
 COMMANDS = rf"(?:! )?sh (?:{MANUAL}|{JOB}/volumes) .*|systemctl start (sloth-backup-volumes.service)"
 # systemd.kill(5): a stop signals each process of the unit, and waits. systemd.exec(5): services ignore SIGPIPE.

@@ -21,7 +21,7 @@ from sloth.model import own_secrets, secret
 from sloth.runtime import price_list
 from sloth.ssh.session import SshTransport
 from tests.goyaml import GoYaml
-from tests.progress import stretch_alarm
+from tests.runner.progress import stretch_alarm
 from tests.tools import require, system
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -121,7 +121,9 @@ def passphrases_of_a_test_are_not_withheld_for_the_next() -> Iterator[None]:
     own_secrets._withheld.clear()
 
 
-WITHOUT_HOSTS = tuple(f"tests/{name}/" for name in ("unit", "cli", "compat", "contract", "fleet", "web/api", "assistant/unit"))
+WITHOUT_HOSTS = tuple(
+    f"tests/{name}/" for name in ("unit", "cli", "compat", "contract", "fleet", "web/api", "assistant/unit", "applications/unit")
+)
 
 
 @pytest.fixture(autouse=True)

@@ -14,7 +14,7 @@ from sloth.applications.postgres import render_database
 from tests import tools
 from tests.kube.workloads.conftest import eventually
 from tests.ports import free_port
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 # PostgreSQL refuses root, and no other user can read root's cache.
 AS_USER = [] if os.geteuid() else ["unshare", "--map-user=nobody"]

@@ -2,7 +2,7 @@
 
 import re
 
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 _OLDEST, _NEWEST = map(int, re.findall(r"^(?:OLDEST|NEWEST)=(\d+)$", (ROOT / "tools/venv.sh").read_text(), re.MULTILINE))
 SUPPORTED = tuple(f"3.{minor}" for minor in range(_OLDEST, _NEWEST + 1))

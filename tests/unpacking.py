@@ -14,7 +14,7 @@ from sloth.model.step import Do, Put, Result
 from sloth.node_setup.disks import _DEFAULT_ROOTS
 from tests.ports import free_port
 from tests.tools import system
-from tests.unit.app import toy
+from tests.unit.commands import toy
 
 
 def require_packers():

@@ -18,7 +18,7 @@ jobs:
         run: |
           python3 - >> "$GITHUB_OUTPUT" <<'END'
           import json
-          from tests.suites import SUITES
+          from tests.runner.suites import SUITES
           print("suites=" + json.dumps([suite.name for suite in SUITES if suite.kind == "long"]))
           END
 

@@ -12,7 +12,7 @@ from sloth import registry
 from sloth.config.load import from_document
 from tests.accept.reports import list_steps
 from tests.accept.test_run import LOCAL, assert_deleted, assert_nothing_created, commands, stand_in
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tools.accept.addons import ENTRIES, add_addons, find_upgrade, name_variable
 from tools.accept.commands import Failed, Sloth, Stopped
 from tools.accept.probes import USES, AddonCheck

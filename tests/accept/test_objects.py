@@ -8,7 +8,7 @@ import yaml
 
 from sloth.kube import Client
 from tests.accept.test_addons import CHECKED, FACTS
-from tests.kube.addons.test_catalogue import SERVED
+from tests.kube.addons.test_bundled import SERVED
 from tests.kube.addons.test_upstream import own_server  # noqa: F401  a fixture
 from tests.release_files import FOLDER
 from tools.accept.addons import ENTRIES

@@ -9,7 +9,7 @@ import jsonschema
 import pytest
 from typer.testing import CliRunner
 
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 
 SCHEMA = json.loads(files("sloth").joinpath("ui/envelope.schema.json").read_text())
 

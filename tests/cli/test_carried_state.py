@@ -20,8 +20,8 @@ from sloth.runtime.sync.catch_up import follows
 from sloth.runtime.sync.packing import make_head
 from sloth.state import crypt
 from tests.search.volumes.shop import Shop
-from tests.unit.app import toy_state
 from tests.unit.backup.material import keys
+from tests.unit.commands import toy_state
 
 COVERS = (
     "sloth/cluster/takeover",

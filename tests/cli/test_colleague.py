@@ -215,7 +215,7 @@ def test_nobody_founds_a_pinned_cluster_again_until_down_has_removed_the_pin(tea
     stale, admitting = team.lock.read_text(), world.spec.read_text()
     team.alice.must("down -y -c demo")
     assert not read_lock(team.lock).cluster("demo")
-    monkeypatch.setattr("tests.unit.app.world.ToyProvider.runs_here", False)
+    monkeypatch.setattr("tests.unit.commands.world.ToyProvider.runs_here", False)
     team.lock.write_text(stale)  # as with another account's token: no machines, and no answer
     team.bob.must("down -y")
     for spec in (admitting, admitting.replace(ADMIT, "")):

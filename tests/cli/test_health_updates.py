@@ -2,8 +2,8 @@
 
 import json
 
-from tests.unit.app.toy import _inspect
-from tests.unit.app.toy_update import override
+from tests.unit.commands.toy import _inspect
+from tests.unit.commands.toy_update import override
 
 COVERS = ("sloth/health/updates.py",)
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.state.owner import this_process
-from tests.unit.app import toy_state
+from tests.unit.commands import toy_state
 
 COVERS = ("sloth/runtime/lock_retry.py", "sloth/model/lock_wait.py")
 COMMANDS = ["up --replace work-1 --yes", "nodes cordon work-1", "backup create", "certs rotate --yes"]

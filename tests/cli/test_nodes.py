@@ -9,7 +9,7 @@ import pytest
 from sloth.cluster.change import spec_edit
 from sloth.errors import StateError
 from tests.screen import run_on_screen
-from tests.unit.app.world import journal
+from tests.unit.commands.world import journal
 
 COVERS = (
     "sloth/operations/nodes/action_add_remove.py",

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.kube.wire import Answer
-from tests.unit.app import toy_api
+from tests.unit.commands import toy_api
 
 COVERS = (
     "sloth/runtime/outages.py",

@@ -21,8 +21,8 @@ from sloth.ssh.keys import fingerprint, new_pair
 from tests.cli.conftest import next_command
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401
 from tests.screen import run_on_screen
-from tests.unit.app import toy
-from tests.unit.app.toy_state import forget_copies
+from tests.unit.commands import toy
+from tests.unit.commands.toy_state import forget_copies
 
 COVERS = (
     "sloth/cluster/refresh",

@@ -8,8 +8,8 @@ from sloth.model.options import Options
 from sloth.operations.backup.drill import action as drill
 from sloth.terminal.console import stdout
 from sloth.terminal.sentences import print_sentences
-from tests.bad_day import toy
-from tests.bad_day.world import BadDay, build
+from tests.degraded_cluster import toy
+from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import open_screen, run_on_screen
 
 COVERS = (
@@ -26,13 +26,13 @@ TABLE = 6  # lines
 
 @pytest.fixture
 def shop(tmp_path, monkeypatch):
-    world = BadDay(build(tmp_path, monkeypatch)).install(monkeypatch)
+    world = DegradedCluster(build(tmp_path, monkeypatch)).install(monkeypatch)
     yield world
     world.api.close()
 
 
 def test_cluster_that_is_not_created_leads_to_up(tmp_path, monkeypatch):
-    world = BadDay(tmp_path).install(monkeypatch)
+    world = DegradedCluster(tmp_path).install(monkeypatch)
     exits = {"status": 15, "health": 15, "upgrade plan": 2, "backup create": 15, "backup list": 0, "backup verify": 15}
     exits |= {"nodes list": 0, "nodes cordon cp-1": 15, "nodes remove cp-1": 2, "nodes update": 2}
     for line, code in exits.items():

@@ -14,7 +14,7 @@ from sloth.config.load import load as load_spec
 from sloth.contracts.delivery import deliver
 from sloth.model.artifact import Need
 from sloth.runtime.applied_spec import with_applied_addons
-from tests.unit.app import toy
+from tests.unit.commands import toy
 
 COVERS = ("sloth/runtime/cluster_pins.py", "sloth/operations/health/phase_drift.py")
 

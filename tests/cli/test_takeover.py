@@ -27,9 +27,9 @@ from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec import load
 from sloth.state import crypt
 from tests.cli.conftest import next_command
-from tests.unit.app import restore_flow
-from tests.unit.app.toy_state import forget_copies
 from tests.unit.backup.material import keys
+from tests.unit.commands import restore_flow
+from tests.unit.commands.toy_state import forget_copies
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 from tests.unit.state.test_kms import new_key
 

@@ -21,7 +21,7 @@ from sloth.runtime.sync import node_lock
 from sloth.runtime.sync.catch_up import describe_divergence
 from sloth.runtime.sync.packing import unpack
 from sloth.state.places import state_at
-from tests.unit.app import toy, toy_state
+from tests.unit.commands import toy, toy_state
 
 COVERS = (
     "sloth/runtime/sync",

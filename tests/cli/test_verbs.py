@@ -21,7 +21,7 @@ from sloth.operations.doctor.look import Finding
 from sloth.runtime.run_command import execute
 from sloth.ssh import session as ssh
 from sloth.testing import FakeMachines
-from tests.unit.app import toy
+from tests.unit.commands import toy
 from tests.version_data import NEWEST
 
 COVERS = (
@@ -88,10 +88,10 @@ NODE_WORDS = {
 }  # fmt: skip
 
 
-NOT_OF_A_TOY = {("certs", "check"), ("certs", "rotate")}  # tests/unit/app/test_operating.py, tests/e2e/two_nodes
-# tests/unit/phases/test_backup.py, tests/unit/app/test_backups.py, tests/e2e/long/test_backup.py
+NOT_OF_A_TOY = {("certs", "check"), ("certs", "rotate")}  # tests/unit/commands/test_operating.py, tests/e2e/two_nodes
+# tests/unit/phases/test_backup.py, tests/unit/commands/test_backups.py, tests/e2e/long/test_backup.py
 NOT_OF_A_TOY |= {("backup", verb) for verb in ("create", "verify", "restore", "schedule", "show")}
-# tests/unit/app/test_upgrade.py, tests/e2e/long/test_upgrade.py
+# tests/unit/commands/test_upgrade.py, tests/e2e/long/test_upgrade.py
 NOT_OF_A_TOY |= {("upgrade", "plan"), ("upgrade", "apply")}
 NOT_OF_A_TOY |= {("addons", verb) for verb in ("add", "remove", "upgrade", "history", "rollback")}  # tests/kube/addons
 NOT_OF_A_TOY |= {("tenants", verb) for verb in ("create", "list", "show", "delete")}  # tests/kube/tenants
@@ -103,13 +103,13 @@ NOT_OF_A_TOY |= {("autoscaler", "serve"), ("outdated",)}  # tests/unit/autoscale
 NOT_OF_A_TOY |= {("metrics", "serve")}  # tests/cli/test_metrics.py
 NOT_OF_A_TOY |= {("ask",), ("mcp",)}  # tests/assistant
 NOT_OF_A_TOY |= {("propose",), ("reconcile",)}  # tests/assistant/real/git
-NOT_OF_A_TOY |= {("maintain",)}  # tests/bad_day/test_maintain.py
-NOT_OF_A_TOY |= {("offboard",)}  # tests/bad_day/test_offboard.py
+NOT_OF_A_TOY |= {("maintain",)}  # tests/degraded_cluster/test_maintain.py
+NOT_OF_A_TOY |= {("offboard",)}  # tests/degraded_cluster/test_offboard.py
 NOT_OF_A_TOY |= {("stop",), ("start",)}  # tests/cli/test_stop_start.py
 NOT_OF_A_TOY |= {("forecast",), ("cost",), ("suggest",)}  # tests/cli/test_analytics.py
 NOT_OF_A_TOY |= {("backup", "drill")}  # tests/cli/backups/test_drill.py
 NOT_OF_A_TOY |= {("nodes", "invite")}  # tests/cli/test_invite.py
-# tests/kube/addons/test_app_deploys.py, tests/e2e/long/test_app_commands.py
+# tests/applications/kube/test_deploys.py, tests/e2e/long/test_app_commands.py
 NOT_OF_A_TOY |= {("app", verb) for verb in ("deploy", "rollback", "logs", "run", "exec", "psql", "restart", "grant", "revoke")}
 
 

@@ -19,7 +19,7 @@ from sloth.pulumi.front import prepare_front
 from sloth.pulumi.tool import pinned, version_of
 from tests.clouds.fakes.base import Fake
 
-TOOL = Path(os.environ.get("SLOTH_PULUMI") or pinned(cache_dir()))  # tests/services.py puts it there
+TOOL = Path(os.environ.get("SLOTH_PULUMI") or pinned(cache_dir()))  # tests/runner/services.py puts it there
 
 
 PROJECT, STACK = "fakes", "servers"

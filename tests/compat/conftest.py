@@ -13,7 +13,7 @@ import pytest
 
 from sloth.testing.kube import FakeKube
 from tests.kube.world import kubeconfig
-from tests.unit.app.restore_flow import world_in
+from tests.unit.commands.restore_flow import world_in
 
 ROOT = Path(__file__).resolve().parents[2]
 COMMITS = ("60df9f2", "47d5082", "cefce0f8", "c0d45f4c", "320f558d", "a13c5b60", "da5bc58e", "f8e909c1")

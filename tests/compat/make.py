@@ -25,7 +25,7 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from tests.kube.world import world as small_cluster
 from tests.search.volumes.shop import Shop
-from tests.unit.app.restore_flow import standing
+from tests.unit.commands.restore_flow import standing
 
 PASSPHRASE = "sample-passphrase-ü"
 SET = """apiVersion: v1

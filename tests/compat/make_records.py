@@ -20,9 +20,9 @@ from sloth.model.secret import Secret
 from sloth.operations.nodes.update.actions import update_nodes
 from sloth.operations.nodes.update.request import Request
 from sloth.operations.upgrade.etcd_plan import CLEARED
-from tests.unit.app import toy_update
-from tests.unit.app.upgrade_flow import UpgradeFlow, world_at_old
-from tests.unit.app.world import World
+from tests.unit.commands import toy_update
+from tests.unit.commands.upgrade_flow import UpgradeFlow, world_at_old
+from tests.unit.commands.world import World
 
 HOSTS = """apiVersion: sloth.dev/v1
 kind: Cluster

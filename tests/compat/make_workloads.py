@@ -17,7 +17,7 @@ from workloads import DEPLOY, enter_project, open_cloud, open_toy_cluster, run, 
 
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
-from tests.kube.addons.application import VALUES
+from tests.applications.kube.application import VALUES
 from tests.kube.addons.helm import helm
 from tests.kube.addons.shop import CLAIM, CONFIG, LOOKUP, RANDOM
 from tests.managed.flows.conftest import WORK, Project

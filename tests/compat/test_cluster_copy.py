@@ -10,7 +10,7 @@ from sloth.state.pointer import read_pointer
 from tests.compat.conftest import RELEASES
 from tests.compat.test_further_fields import open_record  # noqa: F401
 from tests.compat.test_stored import within
-from tests.unit.app.toy_state import folder_of
+from tests.unit.commands.toy_state import folder_of
 
 COVERS = ("sloth/runtime/sync/packing.py", "sloth/model/goal.py", "sloth/model/round_state.py", "sloth/state/pointer.py")
 

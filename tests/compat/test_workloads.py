@@ -12,10 +12,10 @@ import pytest
 
 from sloth.kube import Client
 from sloth.model.managed import ManagedPlan
+from tests.applications.kube.rollouts import read_image
 from tests.compat.conftest import RELEASES, copy_sample
 from tests.compat.workloads import DEPLOY, DIGESTS, enter_project, open_cloud, open_toy_cluster, run, serve_objects
 from tests.kube.addons.helm import helm
-from tests.kube.addons.rollouts import read_image
 
 COVERS = (
     "sloth/applications/marker.py",

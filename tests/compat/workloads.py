@@ -15,8 +15,8 @@ from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
-from tests.kube.addons.application import BUNDLED
-from tests.kube.addons.rollouts import RolloutRunner
+from tests.applications.kube.application import BUNDLED
+from tests.applications.kube.rollouts import RolloutRunner
 from tests.kube.addons.toy import AddonWorld, Session
 from tests.kube.world import kubeconfig
 from tests.managed.flows.service import Cloud, Rented

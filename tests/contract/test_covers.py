@@ -4,13 +4,13 @@ from posixpath import dirname
 
 import pytest
 
-from tests import run
-from tests.planted import FAULTS, plant
-from tests.release_set import RELEASE_SET
-from tests.selection import list_toy_files, read_covers, select_tests
-from tests.suites import CODE, ROOT, SUITES, is_within
+from tests.runner import run
+from tests.runner.planted import FAULTS, plant
+from tests.runner.release_set import RELEASE_SET
+from tests.runner.selection import list_toy_files, read_covers, select_tests
+from tests.runner.suites import CODE, ROOT, SUITES, is_within
 
-COVERS = ("tests/suites.py", "tests/selection.py", "tests/planted.py")
+COVERS = ("tests/runner/suites.py", "tests/runner/selection.py", "tests/runner/planted.py")
 
 # These hold unrelated subjects, so a test that declared one would hide every gap in it.
 MIXED = {"sloth", "sloth/cli", "sloth/cluster", "sloth/model", "sloth/operations", "sloth/phases", "sloth/runtime"}
@@ -38,7 +38,7 @@ def test_toy_suites_need_no_service_and_build_nothing():
 
 def test_declared_paths_exist():
     declared = [(test.path, path) for test in list_toy_files() for path in test.covers]
-    declared += [("tests/suites.py", path) for path in OF_SUITES]
+    declared += [("tests/runner/suites.py", path) for path in OF_SUITES]
     assert [(file, path) for file, path in declared if path.endswith("/") or not (ROOT / path).exists()] == []
 
 

@@ -4,7 +4,7 @@ import ast
 import subprocess
 import sys
 
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 COVERS = ("sloth/files/prepared_types.py",)
 

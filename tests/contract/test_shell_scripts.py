@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests import tools
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 COVERS = (
     "tools/venv.sh",

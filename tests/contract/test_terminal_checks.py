@@ -2,7 +2,7 @@
 
 import re
 
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 COVERS = ("sloth/runtime/confirmation.py", "sloth/runtime/waivers.py", "sloth/model/user.py")
 

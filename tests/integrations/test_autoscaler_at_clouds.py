@@ -14,9 +14,9 @@ from sloth.operations.autoscaler.messages import message
 from sloth.pulumi.install import install_tool
 from tests.clouds.fakes import aws, hcloud
 from tests.clouds.runs.bed import CREDENTIALS, STRANGERS
-from tests.unit.app.world import ToySession, World, _Locked
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.test_clouds import SPEC
+from tests.unit.commands.world import ToySession, World, _Locked
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 

@@ -19,7 +19,7 @@ from sloth.kube import Client
 from sloth.runtime.api_access import connection_in
 from sloth.testing import FakeMachines
 from tests.tools import conda
-from tests.unit.app.world import SPEC
+from tests.unit.commands.world import SPEC
 from tools.release import facts, terraform
 
 ROOT = Path(__file__).parents[2]

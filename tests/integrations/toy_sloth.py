@@ -16,7 +16,7 @@ from sloth.cluster import up_action
 from sloth.errors import NotWorking
 from sloth.model.volume import Volume
 from sloth.phases import volume_guard
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 
 
 def tick(what):

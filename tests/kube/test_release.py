@@ -7,7 +7,7 @@ import pytest
 
 from sloth.cluster.release import find, release
 from sloth.kube import ApiError, Client
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.real import RealKube
 
 COVERS = ("sloth/cluster/release.py",)

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.kube import Client
 from sloth.model.limits import factor_of
-from tests.unit.app.test_state_script import caller, make_node, run_on
+from tests.unit.commands.test_state_script import caller, make_node, run_on
 
 pytestmark = pytest.mark.kube
 

@@ -14,8 +14,8 @@ import pytest
 
 from tests import direct_upload
 from tests.direct_upload import TRAILER, encode_md5, offer_part, open_nodes
-from tests.ordinary.bucket import FOLDER, Bucket
-from tests.ordinary.network import Network, run
+from tests.realistic_lab.bucket import FOLDER, Bucket
+from tests.realistic_lab.network import Network, run
 
 pytestmark = [pytest.mark.lab, pytest.mark.needs("curl", "jq", "openssl", "socat")]
 PART = 5 << 20  # S3's smallest

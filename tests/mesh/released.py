@@ -16,7 +16,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Step
 from tests.mesh.lab import Lab
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 LAYOUTS = {"47d5082": SHARED, "aeb5ac0c": OWN}
 

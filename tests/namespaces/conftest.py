@@ -33,8 +33,8 @@ from tests.kube.addons.toy import Session
 from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.mirrored import find_newest, mirror, newest
 from tests.tools import missing
-from tests.unit.app import restore_flow
 from tests.unit.backup.material import keys
+from tests.unit.commands import restore_flow
 from tests.unit.ssh.ssh_server import Server
 
 PASSWORD = "correct-horse-battery"

@@ -28,7 +28,7 @@ from tests.kube.workloads.conftest import eventually
 from tests.mirrored import newest
 from tests.namespaces.conftest import PASSWORD, encode
 from tests.namespaces.objects import WORKLOAD, define_databases
-from tests.unit.app.restore_flow import Saving
+from tests.unit.commands.restore_flow import Saving
 
 
 def list_readers(folder):

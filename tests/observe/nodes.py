@@ -4,7 +4,7 @@ import subprocess
 from dataclasses import replace
 
 from sloth.engine import shell
-from tests.unit.app.toy import Toy, ToyHost
+from tests.unit.commands.toy import Toy, ToyHost
 
 PATH = "/var/log/toy/audit.log"
 

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from sloth import __version__
-from tests.release_set import Passes
-from tests.suites import SUITES
+from tests.runner.release_set import Passes
+from tests.runner.suites import SUITES
 from tools.release.changelog import split_sections
 from tools.release.git import ROOT, git
 from tools.release.tag import problems, release

@@ -8,7 +8,7 @@ import zipfile
 
 from sloth.commit import find_commit
 from sloth.files.tar import extract
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tests.unit.test_commit import commit_all
 
 COVERS = ("sloth/commit.py", "tools/build_hook.py")

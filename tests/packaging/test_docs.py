@@ -17,7 +17,7 @@ from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
 from sloth.config.check import schema
 from tests.contract.test_error_codes import ENTRY, FAMILIES
-from tests.suites import SUITES
+from tests.runner.suites import SUITES
 
 COVERS = ("docs", "README.md", "CONTRIBUTING.md", "Makefile")
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.pythons import SUPPORTED, TOO_NEW, TOO_OLD
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 COVERS = ("tools/venv.sh", "Makefile")
 

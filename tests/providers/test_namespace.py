@@ -5,7 +5,7 @@ import pytest
 from tests.providers import namespace
 from tests.providers.terraform.provider import Process
 
-COVERS = ("tests/services.py",)
+COVERS = ("tests/runner/services.py",)
 
 HEADER = "Iface\tDestination\tGateway\n"
 IPV6 = f"{'0' * 32} 00 {'0' * 32} 00 {'0' * 32} ffffffff 00000001 00000000 00200200"

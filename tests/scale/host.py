@@ -24,7 +24,7 @@ from sloth.testing import FakeHost
 from sloth.testing.host import Unexpected, command
 from tests.mirrored import newest
 from tests.scale.api import Api
-from tests.unit.app import toy_state
+from tests.unit.commands import toy_state
 from tests.unit.health import views
 
 SERVERS = (1, 2, 3)

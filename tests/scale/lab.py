@@ -27,7 +27,7 @@ from tests.kube.real import MINORS
 from tests.scale.api import Api
 from tests.scale.batch import is_complete, read_script, read_steps, write_batch, write_beginning, write_ending
 from tests.scale.host import SERVERS, Host
-from tests.unit.app import toy_state
+from tests.unit.commands import toy_state
 
 SLOTH = (sys.executable, "-m", "tests.scale.driver")
 COMMANDS = {

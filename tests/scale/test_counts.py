@@ -8,7 +8,7 @@ from sloth.health.mesh import SAMPLE
 from sloth.kube import Client
 from sloth.node_setup.kubectl.watch import watch_until
 from tests.scale.lab import COMMANDS, start_lab
-from tests.unit.app.toy_state import folder_of
+from tests.unit.commands.toy_state import folder_of
 
 SMALL, LARGE = 5, 60  # the latter has more nodes than the driver has open files, and than a node pings
 ROUND_TRIPS = {**dict.fromkeys(COMMANDS, 1), "nodes add": 5}  # to a worker, including the test of the SSH key

@@ -11,8 +11,8 @@ from sloth.errors import ConfigError
 from sloth.model.cis import CisLayout
 from sloth.model.step import Result
 from sloth.operations.scan import nodes
-from tests.unit.app.toy import Toy
-from tests.unit.app.world import ToySession, World
+from tests.unit.commands.toy import Toy
+from tests.unit.commands.world import ToySession, World
 
 COVERS = ("sloth/operations/scan/actions.py", "sloth/operations/scan/inputs.py", "sloth/operations/scan/nodes.py")
 

@@ -5,7 +5,7 @@ import secrets
 from contextlib import contextmanager
 
 from sloth.operations.addons.actions import apply_addons
-from tests.kube.addons.rollouts import RolloutRunner, read_image
+from tests.applications.kube.rollouts import RolloutRunner, read_image
 from tests.web.toys import serve_toys
 
 VALUES = {

@@ -10,7 +10,7 @@ from sloth.cli.main import app
 from sloth.fleet import ClusterManager
 from sloth.model.options import Options
 from sloth.web.overview import cache, sources, timeline
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 from tests.web.site import serve
 
 

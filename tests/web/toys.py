@@ -21,10 +21,10 @@ from sloth.kube import Connection, threads
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from tests.kube.addons.toy import AddonWorld, only_hello
-from tests.unit.app import toy
-from tests.unit.app.member_flow import EtcdWorld, Saving
-from tests.unit.app.toy_upgrade import UpgradeWorld
-from tests.unit.app.world import World
+from tests.unit.commands import toy
+from tests.unit.commands.member_flow import EtcdWorld, Saving
+from tests.unit.commands.toy_upgrade import UpgradeWorld
+from tests.unit.commands.world import World
 
 ROOT = Path(__file__).parents[2]
 KINDS = {"plain": World, "upgrade": UpgradeWorld, "etcd": EtcdWorld, "api": AddonWorld}

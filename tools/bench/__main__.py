@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from tests import services
+from tests.runner import services
 from tools.bench.tables import RESULTS, ROOT, update_pages
 
 WITHOUT_NODES = (

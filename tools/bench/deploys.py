@@ -6,7 +6,7 @@ import os
 import statistics
 import time
 
-from tests.ordinary.pipeline_site import IMAGE, PIPELINE, publish_site
+from tests.realistic_lab.pipeline_site import IMAGE, PIPELINE, publish_site
 
 _ROUNDS = 3
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from tests.ordinary.three_servers import three_servers
+from tests.realistic_lab.three_servers import three_servers
 
 
 def run() -> dict[str, object]:

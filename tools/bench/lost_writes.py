@@ -7,15 +7,15 @@ import statistics
 import time
 
 from tests.e2e.postgres_image import write_official_archive
-from tests.ordinary.lab import ordinary_lab
-from tests.ordinary.orders import ENTRY, Orders
+from tests.realistic_lab.lab import realistic_lab
+from tests.realistic_lab.orders import ENTRY, Orders
 
 _WATCHED = 200  # seconds
 
 
 def run() -> dict[str, object]:
     """Watch what the bucket lacks, then delete the server late in a cycle, and restore it."""
-    with ordinary_lab(("server", "spare")) as lab:
+    with realistic_lab(("server", "spare")) as lab:
         lab.offer_image(write_official_archive(lab.folder), ("server", "spare"))
         lab.write_spec(["server"], {}, addons=[ENTRY])
         lab.laptop.type("sloth up --yes")

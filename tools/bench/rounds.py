@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.ordinary.unattended import HOSTS, unattended_hosts
+from tests.realistic_lab.unattended import HOSTS, unattended_hosts
 
 PERIODS = 1
 

@@ -1,4 +1,4 @@
-"""Backup and restore of a worker's volume under ordinary conditions, beside the bare pipe with curl.
+"""Backup and restore of a worker's volume under realistic conditions, beside the bare pipe with curl.
 
 `python -m tools.bench.volumes MB…` prints the figures of other sizes, and saves nothing.
 """
@@ -17,8 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.e2e.cluster import docker
-from tests.ordinary.files import CLAIM, Files
-from tests.ordinary.lab import MB, VOLUME_BYTES, Lab, ordinary_lab
+from tests.realistic_lab.files import CLAIM, Files
+from tests.realistic_lab.lab import MB, VOLUME_BYTES, Lab, realistic_lab
 
 SIZES = (1, 250, VOLUME_BYTES // MB)  # the first shows what a command costs without data
 HOSTS = ("control", "worker")
@@ -30,7 +30,7 @@ _MEASURE = "import sys; from measure import once; figure = once(sys.argv[1:]); p
 
 def run(sizes: Sequence[int] = SIZES) -> dict[str, object]:
     """Create the cluster, measure each size in MB, and delete it."""
-    with ordinary_lab(HOSTS) as lab:
+    with realistic_lab(HOSTS) as lab:
         lab.write_spec(HOSTS, {})
         lab.laptop.type("sloth up --yes")
         Files(lab).deploy()

@@ -22,7 +22,7 @@ from sloth.testing import FakeMachines
 from sloth.testing.kube import FakeKube
 from tests.cli.volumes.conftest import Storage
 from tests.kube.addons.toy import ADDON
-from tests.unit.app.member_flow import DATA
+from tests.unit.commands.member_flow import DATA
 from tests.web.site import code_of
 from tests.web.toys import serve_toys
 

@@ -17,10 +17,10 @@ from sloth.web.overview.applications import read_applications
 from sloth.web.overview.cache import Answer, Cached, Recent
 from sloth.web.overview.inventory import take_inventory
 from sloth.web.overview.survey import take_survey
+from tests.applications.unit.test_health import DOWN, observe, view_with
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import TRACEBACK, stage
 from tests.assistant.unit.test_diagnosis import say
-from tests.unit.health.test_applications import DOWN, observe, view_with
 
 COVERS = ("sloth/assistant/diagnosis/applications.py", "sloth/web/objects/sockets.py", "sloth/web/overview/summary.py")
 load = test_diagnosis.load

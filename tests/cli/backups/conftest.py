@@ -27,8 +27,8 @@ from tests.cli.volumes.conftest import HOSTNAME, Storage, run_shell
 from tests.kube.addons.toy import Session
 from tests.kube.workloads.conftest import eventually
 from tests.ports import free_port
-from tests.unit.app import restore_flow
 from tests.unit.backup.material import Site, keys
+from tests.unit.commands import restore_flow
 from tests.unit.ssh.ssh_server import Server
 from tests.unpacking import let_toys_unpack
 

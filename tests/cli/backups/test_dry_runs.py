@@ -6,7 +6,7 @@ import pytest
 
 from tests.answers import answer_questions
 from tests.cli.volumes.conftest import run_shell
-from tests.unit.app import restore_flow
+from tests.unit.commands import restore_flow
 
 COVERS = (
     "sloth/runtime/destructive.py",

@@ -18,8 +18,8 @@ from sloth.health.backups import TIMER_PROBE, check_timer
 from sloth.health.view import View
 from sloth.model.facts import Facts
 from sloth.runtime.export_gap import find_export_gap
-from tests.unit.app import toy_state
 from tests.unit.backup.material import forge_backup, keys, list_opened
+from tests.unit.commands import toy_state
 
 COVERS = (
     "sloth/runtime/backup_trust.py",

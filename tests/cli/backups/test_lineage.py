@@ -18,9 +18,9 @@ from sloth.backup.state import good_copies
 from sloth.cluster.claims.copies import read_copies_at
 from sloth.errors import SlothError
 from sloth.model.record import Record
-from tests.unit.app import toy_state
-from tests.unit.app.restore_flow import LINEAGE
 from tests.unit.backup.material import keys
+from tests.unit.commands import toy_state
+from tests.unit.commands.restore_flow import LINEAGE
 
 COVERS = (
     "sloth/backup/lineage.py",

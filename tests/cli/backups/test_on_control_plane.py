@@ -35,7 +35,7 @@ def set_disk(shop, free, total=DISK):
 @pytest.fixture
 def stored(shop, world, data, monkeypatch):
     """The directory on cp-1, in a cluster whose spec does not mention backups."""
-    monkeypatch.setattr("tests.unit.app.world.ToyProvider.runs_here", False)
+    monkeypatch.setattr("tests.unit.commands.world.ToyProvider.runs_here", False)
     world.spec.write_text(shop.base_spec)
     data("up")
     set_disk(shop, DISK // 2)

@@ -26,7 +26,7 @@ from sloth.operations.backup.phase_restore import FinishRestore, RestoreData
 from sloth.operations.certificates import actions, flow
 from tests.cli.volumes.conftest import run_shell
 from tests.namespaces.test_reading import seal
-from tests.unit.app import restore_flow
+from tests.unit.commands import restore_flow
 from tests.unit.k3s_family.clusters import K3S
 
 COVERS = (

@@ -23,8 +23,8 @@ from sloth.operations.backup.reporting import write_judgement
 from tests.cli.backups.conftest import SERVER_UNIT
 from tests.cli.volumes.conftest import HOSTNAME, affinity
 from tests.kube.workloads.conftest import eventually
-from tests.unit.app import toy_state
 from tests.unit.backup.material import keys
+from tests.unit.commands import toy_state
 from tests.unpacking import read_copy
 
 COVERS = (

@@ -18,7 +18,7 @@ from tests.cli.backups.database import CLAIM, Database
 from tests.cli.volumes.conftest import run_shell
 from tests.kube.workloads.conftest import eventually
 from tests.postgres_server import Postgres
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tests.unit.backup.material import keys, pack_command
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures

@@ -7,9 +7,9 @@ from sloth.catalogue import folder
 from sloth.testing.kube import FakeKube
 from tests.cli.entries.typist import Somebody
 from tests.kube.addons.toy import AddonWorld, only_hello
-from tests.unit.app import restore_flow
-from tests.unit.app.upgrade_flow import world_at_old
-from tests.unit.app.world import World
+from tests.unit.commands import restore_flow
+from tests.unit.commands.upgrade_flow import world_at_old
+from tests.unit.commands.world import World
 
 
 @pytest.fixture

@@ -9,9 +9,9 @@ import pytest
 
 from sloth.backup.names import ARCHIVE
 from sloth.backup.record import Restoring, keyring, with_keys, with_restoring
-from tests.unit.app import member_flow
-from tests.unit.app.restore_flow import SERVERS
 from tests.unit.backup.material import keys
+from tests.unit.commands import member_flow
+from tests.unit.commands.restore_flow import SERVERS
 
 COVERS = (
     "sloth/operations/upgrade/phase_look.py",

@@ -24,11 +24,11 @@ NOT_HERE = {
     "audit/no-api-log": ("toy nodes have no API server", "cli/test_api_log.py::test_cluster_without_a_log_gets_the_remedy"),
     "autoscaler/waiting": (
         "only the autoscaler's server meets it",
-        "bad_day/test_goal.py::test_autoscaler_waits_after_a_run_with_targets_has_narrowed_access",
+        "degraded_cluster/test_pending_change.py::test_autoscaler_waits_after_a_run_with_targets_has_narrowed_access",
     ),
     "plan/move-blocked": (
         "it takes nodes with loaded images",
-        "bad_day/test_server_move.py::test_image_that_this_computer_lacks_stops_the_move_before_the_join",
+        "degraded_cluster/test_server_move.py::test_image_that_this_computer_lacks_stops_the_move_before_the_join",
     ),
     "managed/volume-zone": (
         "it takes a cloud with zones",
@@ -41,11 +41,11 @@ NOT_HERE = {
     "addons/no-previous": ("it takes an API server", "kube/addons/test_versions.py::test_what_cannot_be_upgraded_is_told"),
     "addons/no-credential": (
         "it takes an API server",
-        "kube/addons/test_app_sequences.py::test_revocation_names_another_credential_for_the_same_namespace",
+        "applications/kube/test_sequences.py::test_revocation_names_another_credential_for_the_same_namespace",
     ),
     "addons/no-revision": (
         "it takes an API server",
-        "kube/addons/test_app_access.py::test_edited_revision_is_not_applied_with_more_permissions",
+        "applications/kube/test_access.py::test_edited_revision_is_not_applied_with_more_permissions",
     ),
     "volumes/no-copy": ("it takes PostgreSQL", "cli/backups/test_wal.py::test_moment_outside_the_log_is_refused"),
     "volumes/database-not-ready": (
@@ -68,7 +68,7 @@ NOT_HERE = {
     ),
     "artifacts/not-fetched": (
         "only a defect causes it",
-        "bad_day/test_empty_cache.py::test_a_command_that_forgets_to_fetch_installs_no_placeholder",
+        "degraded_cluster/test_empty_cache.py::test_a_command_that_forgets_to_fetch_installs_no_placeholder",
     ),
     "artifacts/not-upstream": (
         "toy nodes need no image from a registry",
@@ -108,11 +108,11 @@ NOT_HERE = {
     ),
     "backup/which": (
         "the toy etcd stays at one revision",
-        "unit/app/test_backups.py::test_a_newest_backup_of_a_wrong_time_is_not_passed_over",
+        "unit/commands/test_backups.py::test_a_newest_backup_of_a_wrong_time_is_not_passed_over",
     ),
     "certs/authorities-stay": (
         "no distribution of ours needs it",
-        "unit/app/test_operating.py::test_what_a_distribution_cannot_is_said",
+        "unit/commands/test_operating.py::test_what_a_distribution_cannot_is_said",
     ),
     "certs/rotation-unfinished": (
         TOY,
@@ -153,7 +153,7 @@ NOT_HERE = {
     ),
     "images/not-loaded": (
         "toy nodes have no containerd",
-        "bad_day/test_returning.py::test_image_that_no_node_has_is_not_removed",
+        "degraded_cluster/test_returning.py::test_image_that_no_node_has_is_not_removed",
     ),
     "kube/certificate": (
         "it takes a server with TLS",
@@ -161,7 +161,7 @@ NOT_HERE = {
     ),
     "update/halted": (
         "it takes hosts with packages",
-        "unit/app/test_update.py::test_resuming_starts_the_machine_and_keeps_to_the_chosen_nodes",
+        "unit/commands/test_update.py::test_resuming_starts_the_machine_and_keeps_to_the_chosen_nodes",
     ),
     "connect/not-called": (
         "toy nodes take no calls",
@@ -214,9 +214,12 @@ NOT_HERE = {
         "cli/test_older_spec.py::test_replaced_secret_comes_back_only_with_the_flag",
     ),
     "state/unapproved": ("it takes a second computer", "cli/test_incoming_state.py::test_new_command_waits_for_consent"),
-    "offboard/key-remains": (TEAM, "bad_day/test_offboard.py::test_no_key_is_replaced_while_a_node_admits_the_colleague"),
-    "offboard/other-changes": (TEAM, "bad_day/test_offboard.py::test_other_edits_of_the_spec_are_not_applied"),
-    "offboard/unknown-key": (TEAM, "bad_day/test_offboard.py::test_unknown_name_is_refused"),
+    "offboard/key-remains": (
+        TEAM,
+        "degraded_cluster/test_offboard.py::test_no_key_is_replaced_while_a_node_admits_the_colleague",
+    ),
+    "offboard/other-changes": (TEAM, "degraded_cluster/test_offboard.py::test_other_edits_of_the_spec_are_not_applied"),
+    "offboard/unknown-key": (TEAM, "degraded_cluster/test_offboard.py::test_unknown_name_is_refused"),
     "volumes/not-mounted": ("toy nodes run no pods", MOUNT_REFUSALS),
     "volumes/not-stopped": ("toy nodes run no pods", MOUNT_REFUSALS),
     "micro/old-gateway": (

@@ -7,11 +7,11 @@ import pytest
 
 from sloth import registry
 from tests.answers import answer_questions
-from tests.unit.app import toy
-from tests.unit.app.toy import ADMIN, Toy
-from tests.unit.app.toy_state import forget_copies
-from tests.unit.app.toy_update import override
-from tests.unit.app.world import ToyProvider
+from tests.unit.commands import toy
+from tests.unit.commands.toy import ADMIN, Toy
+from tests.unit.commands.toy_state import forget_copies
+from tests.unit.commands.toy_update import override
+from tests.unit.commands.world import ToyProvider
 
 COVERS = (
     "sloth/config/reader.py",

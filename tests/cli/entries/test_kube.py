@@ -9,7 +9,7 @@ import yaml
 from sloth.kube import Client
 from sloth.testing.kube import Fault
 from tests.kube.world import deployment, world
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 
 COVERS = ("sloth/cli/kube/verbs",)
 

@@ -12,7 +12,7 @@ from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Stored
 from sloth.model.artifact import Need
-from tests.unit.app.toy import Toy
+from tests.unit.commands.toy import Toy
 
 COVERS = ("sloth/operations/mirror", "sloth/artifacts/mirror.py", "sloth/artifacts/from_mirror.py")
 

@@ -11,8 +11,8 @@ from sloth.kube.wire import Answer
 from sloth.model.node import Login
 from sloth.model.step import Result
 from sloth.ssh.errors import flooded, overdue
-from tests.unit.app import member_flow, toy_api
-from tests.unit.app.toy import HANDLERS
+from tests.unit.commands import member_flow, toy_api
+from tests.unit.commands.toy import HANDLERS
 
 COVERS = (
     "sloth/phases/new_host.py",

@@ -18,7 +18,7 @@ from tests.e2e.pages import DOCS, commands
 PAGE = "reference/errors.md"
 # What these print is the state of things, and the exit code says how it is.
 LOOKS = re.compile(r"sloth (status|health|upgrade plan|certs check|audit verify)\b")
-# Typed on real nodes by tests/e2e/long/test_playbooks.py, and on a machine that never saw sloth by tests/first_run.py.
+# Typed on real nodes by tests/e2e/long/test_playbooks.py, and on a machine that never saw sloth by tests/runner/first_run.py.
 ELSEWHERE = re.compile(r"sloth (ssh|doctor)\b")
 
 

@@ -9,7 +9,7 @@ from sloth.kube import Client
 from sloth.runtime import api_transport
 from sloth.testing.kube import FakeKube
 from tests.kube.addons.toy import Session
-from tests.unit.app import toy
+from tests.unit.commands import toy
 from tests.unpacking import keep_off_this_machine
 
 HOSTNAME = "kubernetes.io/hostname"

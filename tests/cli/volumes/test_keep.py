@@ -15,8 +15,8 @@ from sloth.errors import Interrupted, StateError
 from sloth.model.volume import VolumeCopy
 from sloth.runtime.backup_files import KeptCopies
 from tests.cli.volumes.test_guard import failure, machine
-from tests.unit.app import toy
 from tests.unit.backup.material import keys, pack_command
+from tests.unit.commands import toy
 from tests.unpacking import let_toys_unpack
 
 COVERS = (

@@ -11,7 +11,7 @@ import pytest
 from sloth.pulumi import notes
 from sloth.pulumi.command import Command
 from sloth.pulumi.stack import EngineStack
-from tests.clouds.adapter.test_names import ABLE, PLAN, desk  # noqa: F401  a fixture
+from tests.clouds.adapter.test_dns import ABLE, PLAN, desk  # noqa: F401  a fixture
 from tests.clouds.adapter.test_secrecy import leaks
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS

@@ -16,8 +16,8 @@ from sloth.phases import current_ssh_key
 from sloth.pulumi.machines import CloudMachines
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401  fixtures
 from tests.clouds.adapter.test_life import lose
-from tests.unit.app.toy_state import forget_copies
-from tests.unit.app.world import World
+from tests.unit.commands.toy_state import forget_copies
+from tests.unit.commands.world import World
 
 
 def put_hosts_behind_servers(folder, monkeypatch):

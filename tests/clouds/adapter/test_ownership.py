@@ -13,7 +13,7 @@ from sloth.model.ownership import Deletion
 from sloth.model.record import Record
 from sloth.pulumi.stack import EngineStack
 from sloth.runtime.logins import make_seed
-from tests.clouds.adapter.test_names import PLAN, desk  # noqa: F401
+from tests.clouds.adapter.test_dns import PLAN, desk  # noqa: F401
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, gcp, hcloud, openstack
 from tests.clouds.plugins import CLOUDS

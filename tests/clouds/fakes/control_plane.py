@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.kube import ApiError, Client
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.kube.workloads.conftest import eventually
 

@@ -1,4 +1,4 @@
-"""Forks whole runs of sloth whose nodes are the toy hosts of tests/unit/app: `python -m tests.clouds.nodes.driver`.
+"""Forks whole runs of sloth whose nodes are the toy hosts of tests/unit/commands: `python -m tests.clouds.nodes.driver`.
 
 TEST_DATABASE=NODE:LOCATION: that node runs a pod with a disk of the cloud's driver.
 TEST_ADDRESS=CIDR: this computer's address. Nodes answer only if the firewall admits it.
@@ -41,8 +41,8 @@ from tests.clouds.nodes.shop import FIREWALL, HERE, SERVERS
 from tests.clouds.runs import driver
 from tests.managed.services.fence import fenced
 from tests.providers.driver import preload
-from tests.unit.app import toy_api, world
-from tests.unit.app.toy import ADMIN, Toy, ToyHost
+from tests.unit.commands import toy_api, world
+from tests.unit.commands.toy import ADMIN, Toy, ToyHost
 
 DRIVER_LABEL = "csi.hetzner.cloud/location"
 LOCATION_LABELS = (DRIVER_LABEL, "topology.kubernetes.io/zone", "topology.kubernetes.io/region")

@@ -7,7 +7,7 @@ from copy import deepcopy
 import yaml
 
 from tests.clouds.runs.bed import NAME
-from tests.unit.app.toy import VERSION
+from tests.unit.commands.toy import VERSION
 
 SERVERS = "servers.json"  # what the cloud has now; each has a toy host
 FIREWALL = "firewall.json"  # the sources that it admits to SSH

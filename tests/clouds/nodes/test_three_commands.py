@@ -6,7 +6,7 @@ import pytest
 
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
-from tests.unit.app.toy import VERSION
+from tests.unit.commands.toy import VERSION
 
 # Runs on toy nodes download nothing, so they lack upstream's definitions.
 GATEWAY_CLASSES = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.backup.record import keyring, with_keys
 from tests.clouds.runs.test_ownership import SPEC
-from tests.unit.app.restore_flow import keys
+from tests.unit.commands.restore_flow import keys
 
 
 def ids(shop):

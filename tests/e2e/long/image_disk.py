@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.network import run
+from tests.realistic_lab.network import run
 
 MOUNT = "/var/lib/containerd"
 # The container has a volume at that place, which sloth would take for the disk.

@@ -9,10 +9,10 @@ from contextlib import contextmanager
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary import gitea
-from tests.ordinary.miniflux import PASSWORD, Visitor
-from tests.ordinary.registry import NAME as REGISTRY
-from tests.ordinary.site import site_lab
+from tests.realistic_lab import gitea
+from tests.realistic_lab.miniflux import PASSWORD, Visitor
+from tests.realistic_lab.registry import NAME as REGISTRY
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 DOMAIN = "git.example.test"

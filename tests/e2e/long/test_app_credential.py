@@ -9,8 +9,8 @@ from contextlib import contextmanager
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.miniflux import Visitor
-from tests.ordinary.pipeline_site import DOMAIN, ENTRY, IMAGE, PIPELINE, publish_site
+from tests.realistic_lab.miniflux import Visitor
+from tests.realistic_lab.pipeline_site import DOMAIN, ENTRY, IMAGE, PIPELINE, publish_site
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.miniflux import Visitor
-from tests.ordinary.pipeline_site import DOMAIN, IMAGE, PIPELINE, write_image
-from tests.ordinary.site import site_lab
+from tests.realistic_lab.miniflux import Visitor
+from tests.realistic_lab.pipeline_site import DOMAIN, IMAGE, PIPELINE, write_image
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 HOSTS = ("server", "worker")

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.miniflux import NEW, OLD, PASSWORD, REPOSITORY, Visitor, write_image
-from tests.ordinary.site import site_lab
+from tests.realistic_lab.miniflux import NEW, OLD, PASSWORD, REPOSITORY, Visitor, write_image
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 DOMAIN = "news.example.test"

@@ -9,8 +9,8 @@ import yaml
 from sloth.node_setup.maintenance.steps import SECRETS
 from tests.e2e.cluster import eventually
 from tests.lab.apt_archive import Archive
-from tests.ordinary.autoscaled import CONTROL, SERVICE, Autoscaled
-from tests.ordinary.hetzner import hetzner_lab
+from tests.realistic_lab.autoscaled import CONTROL, SERVICE, Autoscaled
+from tests.realistic_lab.hetzner import hetzner_lab
 
 pytestmark = pytest.mark.timeout(3600)
 RELEASE = f"tr '\\0' '\\n' </proc/$(systemctl show --value -p MainPID {SERVICE})/environ | grep PYTHONPATH"

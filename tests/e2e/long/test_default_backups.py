@@ -12,9 +12,9 @@ from tests.e2e.cluster import eventually
 from tests.e2e.long import csi
 from tests.e2e.pages import commands, script
 from tests.kube.addons.helm import helm
-from tests.ordinary import ledgers
-from tests.ordinary.lab import Lab, ordinary_lab
-from tests.ordinary.ledgers import MariaDB, SQLite
+from tests.realistic_lab import ledgers
+from tests.realistic_lab.lab import Lab, realistic_lab
+from tests.realistic_lab.ledgers import MariaDB, SQLite
 
 pytestmark = pytest.mark.timeout(2400)
 CHART_CLAIM, CSI_CLAIM = "shop/data-wiki-0", "shop/data-disk-0"
@@ -110,7 +110,7 @@ class Shop:
 @pytest.fixture(scope="module")
 def shop():
     images = [csi.build_image()]
-    with ordinary_lab(("server", "worker", "new-server", "new-worker")) as lab:
+    with realistic_lab(("server", "worker", "new-server", "new-worker")) as lab:
         shutil.copy(f"{helm()}/helm", lab.laptop.programs)
         for image in (*images, ledgers.write_image(lab.folder)):
             lab.offer_image(image, ("worker", "new-worker"))

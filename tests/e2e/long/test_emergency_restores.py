@@ -10,9 +10,9 @@ import yaml
 
 from tests.e2e.cluster import Bed, docker, kubectl_path
 from tests.e2e.postgres_image import REFERENCE, write_official_archive
-from tests.ordinary import orders
-from tests.ordinary.lab import ordinary_lab
-from tests.ordinary.laptop import HOME
+from tests.realistic_lab import orders
+from tests.realistic_lab.lab import realistic_lab
+from tests.realistic_lab.laptop import HOME
 
 pytestmark = pytest.mark.timeout(3600)
 HOSTS = FIRST, SMALL, LAST = ("first", "small", "last")
@@ -27,7 +27,7 @@ from generate_series(1, 30000) n"""
 
 @pytest.fixture(scope="module")
 def lab():
-    with ordinary_lab(HOSTS) as made:
+    with realistic_lab(HOSTS) as made:
         made.offer_image(write_official_archive(made.folder), HOSTS)
         made.write_spec([FIRST], {}, addons=[ENTRY])
         made.laptop.type(f"{made.laptop.install_release('da5bc58e')} up --yes")

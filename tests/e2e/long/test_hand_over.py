@@ -1,4 +1,4 @@
-"""A PostgreSQL that is written to follows a swap of its host, under ordinary conditions and without backups."""
+"""A PostgreSQL that is written to follows a swap of its host, under realistic conditions and without backups."""
 
 import json
 
@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from tests.e2e.database import CLAIM, NAMESPACE, Database, describe_workloads, write_archive
-from tests.ordinary.lab import MB, ordinary_lab
+from tests.realistic_lab.lab import MB, realistic_lab
 
 IMAGE = "sloth.test/postgres:1"
 PICTURE_BYTES = 500 * MB
@@ -44,7 +44,7 @@ def read_confirmed_rows(lab):
 @pytest.mark.timeout(3600)
 def test_every_committed_row_arrives_and_stays_off_the_operators_line(tmp_path):
     image = write_archive(tmp_path, IMAGE)
-    with ordinary_lab(["control", "old", "new"]) as lab:
+    with realistic_lab(["control", "old", "new"]) as lab:
         specify_worker(lab, "old")
         lab.laptop.type("sloth up --yes")
         lab.import_image(image)

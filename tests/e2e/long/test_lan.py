@@ -13,7 +13,7 @@ import yaml
 from sloth.node_setup.text import HOSTING
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.policies import PORT, apply, pod, policy
-from tests.kube.addons.test_catalogue import newest
+from tests.kube.addons.test_bundled import newest
 
 NODES = CONTROL, WORKER = ("control-1", "work-1")
 NODE_PORT = 30080

@@ -7,7 +7,7 @@ from datetime import datetime
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.three_servers import HOSTS, ThreeServers, three_servers
+from tests.realistic_lab.three_servers import HOSTS, ThreeServers, three_servers
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 

@@ -1,4 +1,4 @@
-"""A database that release 0.3.0 has created loses at most a minute, under ordinary conditions. The tests build on each other."""
+"""A database that release 0.3.0 has created loses at most a minute, under realistic conditions. The tests build on each other."""
 
 import re
 import time
@@ -7,8 +7,8 @@ import pytest
 
 from sloth.model.limits import stretched
 from tests.e2e.postgres_image import write_official_archive
-from tests.ordinary import files, orders
-from tests.ordinary.lab import MB, ordinary_lab
+from tests.realistic_lab import files, orders
+from tests.realistic_lab.lab import MB, realistic_lab
 
 pytestmark = pytest.mark.timeout(3600)
 OLD, NEW = ("a", "b"), ("new-a", "new-b")
@@ -21,7 +21,7 @@ def write_spec(lab, hosts):
 
 @pytest.fixture(scope="module")
 def lab():
-    with ordinary_lab(OLD + NEW) as made:
+    with realistic_lab(OLD + NEW) as made:
         made.offer_image(write_official_archive(made.folder), (OLD[-1], NEW[-1]))
         write_spec(made, OLD)
         made.laptop.type(f"{made.laptop.install_release('a13c5b60')} up --yes")

@@ -12,10 +12,10 @@ from tests.e2e.long.addons.images import Image
 from tests.e2e.long.addons.programs import MINIFLUX
 from tests.e2e.pages import DOCS, commands, script
 from tests.installed import ROOT
-from tests.ordinary.laptop import HOME
-from tests.ordinary.miniflux import OLD, PASSWORD, Visitor
-from tests.ordinary.network import USER_ID, run
-from tests.ordinary.site import site_lab
+from tests.realistic_lab.laptop import HOME
+from tests.realistic_lab.miniflux import OLD, PASSWORD, Visitor
+from tests.realistic_lab.network import USER_ID, run
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 DOMAIN = "shop.example.com"

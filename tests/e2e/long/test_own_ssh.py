@@ -16,7 +16,7 @@ from tests.e2e.online_hosts import online_hosts
 from tests.e2e.release_servers import read_ssh_bytes
 from tests.e2e.test_existing_hosts import DRIVER
 from tests.lab import lived_in
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tests.tools import conda
 
 PYTHON = "3.15"

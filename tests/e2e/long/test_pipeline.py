@@ -15,8 +15,8 @@ from tests.assistant.forges import serve_gitea
 from tests.e2e.cluster import Bed
 from tests.e2e.long.gitea_runner import Runner
 from tests.installed import ROOT, install_wheel
-from tests.ordinary.lab import ordinary_lab
-from tests.ordinary.laptop import HOME
+from tests.realistic_lab.lab import realistic_lab
+from tests.realistic_lab.laptop import HOME
 from tests.unit.state.aws_server import BUCKET, ENVIRONMENT, serving
 
 pytestmark = pytest.mark.timeout(1800)
@@ -185,7 +185,7 @@ def test_job_creates_and_deletes_a_throw_away_cluster(bed, machine, tmp_path):
 
 
 def test_jobs_without_a_bucket_need_only_a_key_in_an_agent():
-    with ordinary_lab(["a"]) as lab:
+    with realistic_lab(["a"]) as lab:
         key = new_pair("pipeline")
         lab.laptop.write("pipeline-key", key.private.reveal())
         addons = [{"name": name, "enabled": False} for name in ("metrics-server", "network-policy")]  # to save time

@@ -12,10 +12,10 @@ import pytest
 from tests.e2e.cluster import eventually
 from tests.e2e.long.test_upgrade import NEW, OLD
 from tests.lab import lived_in
-from tests.ordinary import company
-from tests.ordinary.lab import ordinary_lab
-from tests.ordinary.laptop import HOME
-from tests.ordinary.network import run
+from tests.realistic_lab import company
+from tests.realistic_lab.lab import realistic_lab
+from tests.realistic_lab.laptop import HOME
+from tests.realistic_lab.network import run
 
 pytestmark = pytest.mark.timeout(7200)  # the first run builds the older Kubernetes
 HOSTS = ("a", "b")
@@ -54,7 +54,7 @@ def resolve_in_pod(lab, name):
 
 @pytest.fixture(scope="module")
 def empty_lab():
-    with ordinary_lab([*HOSTS, "office"]) as made:
+    with realistic_lab([*HOSTS, "office"]) as made:
         for name, container in {**made.containers, "laptop": made.laptop.container}.items():
             pid = run("docker", "inspect", "--format={{.State.Pid}}", container)
             enable = f"sysctl -qw net.ipv6.conf.all.disable_ipv6=0 && ip address add {ADDRESSES[name]}/64 dev eth0 nodad"

@@ -1,4 +1,4 @@
-"""This checkout takes over a cluster of release 0.2.0 without loss, under ordinary conditions. The tests build on each other."""
+"""This checkout takes over a cluster of release 0.2.0 without loss, under realistic conditions. The tests build on each other."""
 
 import json
 import re
@@ -8,10 +8,10 @@ import pytest
 
 from tests.e2e.long.test_upgrade import NEW, OLD
 from tests.kube.addons.helm import helm
-from tests.ordinary.bucket import describe_released_policy
-from tests.ordinary.files import CLAIM, Files
-from tests.ordinary.lab import MB, ordinary_lab
-from tests.ordinary.line import MBIT
+from tests.realistic_lab.bucket import describe_released_policy
+from tests.realistic_lab.files import CLAIM, Files
+from tests.realistic_lab.lab import MB, realistic_lab
+from tests.realistic_lab.line import MBIT
 
 pytestmark = pytest.mark.timeout(7200)  # the first run builds the older Kubernetes
 TWO_MINUTES = 120 * MBIT * MB // 8  # bytes on the operator's line
@@ -52,7 +52,7 @@ def back_up_by_schedule(lab):
 @pytest.fixture(scope="module")
 def lab(bed):
     bed.sloth("mirror", "create", "--version", OLD)
-    with ordinary_lab(HOSTS + SPARES) as made:
+    with realistic_lab(HOSTS + SPARES) as made:
         with made.laptop.line.lift_download_limit():
             made.laptop.type(f"sloth mirror create --version {OLD} && rm -f sloth.lock")
         shutil.copy(f"{helm()}/helm", made.laptop.programs)

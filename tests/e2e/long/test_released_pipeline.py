@@ -17,8 +17,8 @@ from tests.e2e.long.test_released_site import (
     write_spec,
 )
 from tests.e2e.long.test_upgrade import NEW, OLD
-from tests.ordinary import miniflux
-from tests.ordinary.orders import Orders
+from tests.realistic_lab import miniflux
+from tests.realistic_lab.orders import Orders
 
 # ruff: noqa: F811  the tests name the imported fixtures
 pytestmark = pytest.mark.timeout(7200)  # the first run builds the older Kubernetes

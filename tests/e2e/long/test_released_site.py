@@ -9,7 +9,7 @@ from tests.e2e.cluster import eventually
 from tests.e2e.long.test_released_backup import list_backups_with_volume, list_versions
 from tests.e2e.long.test_site_health import DOMAIN, serve_site
 from tests.e2e.long.test_upgrade import NEW, OLD
-from tests.ordinary.miniflux import Visitor
+from tests.realistic_lab.miniflux import Visitor
 
 pytestmark = pytest.mark.timeout(7200)  # the first run builds the older Kubernetes
 # Far from now, so that no run begins an update.

@@ -10,11 +10,11 @@ from itertools import pairwise
 import pytest
 
 from tests.e2e.cluster import eventually
-from tests.ordinary.lab import MB
-from tests.ordinary.miniflux import OLD, PASSWORD, REPOSITORY, Visitor, write_image
-from tests.ordinary.orders import Orders
-from tests.ordinary.site import site_lab
-from tests.ordinary.uploads import IMAGE, Uploader, write_uploads_image
+from tests.realistic_lab.lab import MB
+from tests.realistic_lab.miniflux import OLD, PASSWORD, REPOSITORY, Visitor, write_image
+from tests.realistic_lab.orders import Orders
+from tests.realistic_lab.site import site_lab
+from tests.realistic_lab.uploads import IMAGE, Uploader, write_uploads_image
 
 pytestmark = pytest.mark.timeout(3600)
 HOSTS = ("old", "new")

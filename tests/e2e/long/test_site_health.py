@@ -14,11 +14,11 @@ import yaml
 
 from sloth.model.maintenance import ROUND_FILE, ROUND_SECONDS
 from sloth.runtime.maintenance.program import select_pins
+from tests.applications.sites.stage import issue_certificate
 from tests.e2e.cluster import eventually
-from tests.ordinary.miniflux import NEW, PASSWORD, REPOSITORY, write_image
-from tests.ordinary.network import run
-from tests.ordinary.site import site_lab
-from tests.sites.stage import issue_certificate
+from tests.realistic_lab.miniflux import NEW, PASSWORD, REPOSITORY, write_image
+from tests.realistic_lab.network import run
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 DOMAIN = "news.example.test"

@@ -23,8 +23,8 @@ from sloth.ssh.keys import new_pair
 from tests.e2e.cluster import eventually
 from tests.home.mirror import fill_mirror
 from tests.mirrored import mirror
-from tests.ordinary.lab import ordinary_lab
-from tests.ordinary.laptop import HOME
+from tests.realistic_lab.lab import realistic_lab
+from tests.realistic_lab.laptop import HOME
 
 pytestmark = pytest.mark.timeout(1800)
 HOSTS = ("a", "b", "spare")
@@ -105,7 +105,7 @@ def lab():
     with tempfile.TemporaryDirectory(prefix="team-", dir=cache_dir()) as folder:
         artifacts = shutil.copytree(mirror(), Path(folder) / "mirror", copy_function=os.link)
         fill_mirror(artifacts, [], ["traefik"])
-        with ordinary_lab(HOSTS, artifacts) as made:
+        with realistic_lab(HOSTS, artifacts) as made:
             yield made
 
 

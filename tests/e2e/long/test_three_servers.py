@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from tests.ordinary.three_servers import HOSTS, three_servers
+from tests.realistic_lab.three_servers import HOSTS, three_servers
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 

@@ -8,7 +8,7 @@ import pytest
 
 from sloth.node_setup.maintenance.steps import SECRETS
 from tests.lab.apt_archive import Archive
-from tests.ordinary.unattended import HOSTS, unattended_hosts
+from tests.realistic_lab.unattended import HOSTS, unattended_hosts
 
 pytestmark = pytest.mark.timeout(3600)
 CERTIFICATE = "/etc/kubernetes/pki/apiserver.crt"

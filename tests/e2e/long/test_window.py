@@ -12,7 +12,7 @@ from sloth.model.maintenance import ROUND_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.test_site_health import server  # noqa: F401
 from tests.lab.apt_archive import Archive
-from tests.ordinary.network import run
+from tests.realistic_lab.network import run
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 BOOT = "cut -d' ' -f22 /proc/1/stat"

@@ -13,7 +13,7 @@ from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.images import Image
 from tests.e2e.long.image_disk import image_disk
 from tests.e2e.test_existing_hosts import DRIVER
-from tests.ordinary.site import site_lab
+from tests.realistic_lab.site import site_lab
 
 pytestmark = pytest.mark.timeout(3600)  # the first run builds the programs
 DOMAIN = "notes.example.test"

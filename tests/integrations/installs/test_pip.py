@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from tests.first_run import ROOT, healthy, installed_compiled, leaving_nothing, read, shell
-from tests.homes import new_home
+from tests.runner.first_run import ROOT, healthy, installed_compiled, leaving_nothing, read, shell
+from tests.runner.homes import new_home
 
 PRIVATE = 0o077  # umask
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.pythons import SUPPORTED
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 PLATFORMS = ("x86_64-manylinux_2_28", "aarch64-manylinux_2_28", "aarch64-apple-darwin")
 # The other files pin parts of dev.txt, as tests/packaging/test_lock.py checks.

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.catalogue import folder
 from sloth.kube import Client, threads
-from tests.kube.addons.application import App
+from tests.applications.kube.application import App
 from tests.kube.addons.jobs import JobRunner
 from tests.kube.addons.shop import Shop
 from tests.kube.addons.toy import AddonWorld, only_hello

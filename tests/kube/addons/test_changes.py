@@ -21,7 +21,7 @@ from sloth.operations.nodes.action_add_remove import add_nodes, remove_nodes, re
 from sloth.operations.recover.flow import again
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import up
 
 COVERS = (

@@ -23,7 +23,7 @@ from sloth.model.spec import AddonSpec
 from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
 from tests.kube.addons.shop import CLAIM, CONFIG, LOOKUP, RANDOM, refusal
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_sources import write
 from tests.kube.addons.test_verbs import up
 

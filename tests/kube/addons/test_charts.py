@@ -15,7 +15,7 @@ from sloth.errors import CredentialsError, KubernetesError, SlothError, StateErr
 from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
 from tests.kube.addons.shop import CONFIG, DEPLOYMENT, HOOK, LOOKUP, ONCE, RANDOM, install_without_release
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube

@@ -11,12 +11,12 @@ from itertools import count
 import pytest
 
 from sloth.kube import ApiError, Client
+from tests.applications.sites.stage import find_free_ports
 from tests.e2e import traefik
 from tests.e2e.cluster import eventually
 from tests.kube.real import RealKube
 from tests.kube.tenants import routes
 from tests.kube.tenants.routes import SITE, build, find_refusal, ingress, ingress_route, service
-from tests.sites.stage import find_free_ports
 
 pytestmark = pytest.mark.kube
 COVERS = ("templates/tenants",)

@@ -8,7 +8,7 @@ from sloth.catalogue import removal
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.live import compare
 from sloth.catalogue.render import labelled
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 
 SOURCE = "example.com/v1/Source"
 OBJECTS = [

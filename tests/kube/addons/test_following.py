@@ -18,8 +18,8 @@ from sloth.operations.addons.actions import apply_addons
 from sloth.operations.nodes.action_add_remove import add_nodes
 from sloth.operations.reconcile import preview
 from sloth.runtime.spec import load
+from tests.applications.kube.application import App
 from tests.assistant.repository import Repository, write_spec
-from tests.kube.addons.application import App
 from tests.kube.addons.shop import CLAIM, CONFIG, HOOK, RANDOM
 from tests.kube.addons.test_changes import config, specify, write
 from tests.kube.addons.test_verbs import up

@@ -9,7 +9,7 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.model.phase import Api, Say
 from sloth.runtime.images.release import Release
-from tests.kube.addons.test_app_deploys import deploy
+from tests.applications.kube.test_deploys import deploy
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.phases.driving import Driver
 

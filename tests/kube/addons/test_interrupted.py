@@ -11,7 +11,7 @@ from sloth.catalogue.render import labelled
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Request
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 
 NAME = "hello"
 OBJECTS = [

@@ -18,10 +18,10 @@ from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import load
 from sloth.runtime.sync import lending
 from sloth.runtime.sync.node_guard import NodeGuard
-from tests.unit.app import toy_state
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.test_clouds import clouds  # noqa: F401  fixture
 from tests.unit.autoscaler.test_on_nodes import Server, cloud  # noqa: F401  fixture
+from tests.unit.commands import toy_state
 
 pytestmark = pytest.mark.kube
 COVERS = ("sloth/runtime/sync/lending.py", "sloth/runtime/sync/node_guard.py", "sloth/runtime/sync/node_lock.py")

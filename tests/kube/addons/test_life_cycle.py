@@ -20,7 +20,7 @@ from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import plan_addons, show_addon
 from sloth.phases.addons import Addons
 from sloth.phases.stamp import digest
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import text, up
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.health.views import healthy_view, told_by_all

@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from tests import tools
-from tests.kube.addons.test_catalogue import newest
+from tests.kube.addons.test_bundled import newest
 from tests.ports import free_port
 
 HERE = Path(__file__).parent / "monitoring"

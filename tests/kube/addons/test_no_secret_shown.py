@@ -14,7 +14,7 @@ from sloth.cli.main import app
 from sloth.config.load import load
 from sloth.operations.support.redact import learn_references, redact_text
 from tests.kube.addons.helm import helm
-from tests.unit.app.toy import ToyHost
+from tests.unit.commands.toy import ToyHost
 
 # `@NAME` becomes a marked value. Each is different, so that knowing one does not mask another.
 SPEC = """

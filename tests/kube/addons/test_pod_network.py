@@ -19,7 +19,7 @@ from sloth.runtime.spec import load
 from sloth.testing import rehearse
 from tests.kube.addons.test_verbs import up
 from tests.kube.addons.toy import AddonWorld
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 from tests.unit.k3s_family.clusters import BOTH, INFO, K3S, NAMES, cluster, files
 
 COVERS = ("sloth/phases/pod_network.py",)

@@ -21,7 +21,7 @@ from sloth.phases.pod_security import name_refused
 from tests.e2e.cluster import eventually
 from tests.kube.addons.contract import installation
 from tests.kube.addons.helm import helm
-from tests.kube.addons.test_catalogue import OURS, newest
+from tests.kube.addons.test_bundled import OURS, newest
 from tests.kube.addons.test_upstream import VALUES
 from tests.kube.addons.toy import AddonWorld, only_hello
 from tests.kube.real import MINORS, RealKube

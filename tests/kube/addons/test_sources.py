@@ -32,7 +32,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, NetworkSpec
 from sloth.operations.mirror.actions import make_mirror
 from sloth.runtime.spec import load
 from tests import tools
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.unit.artifacts.conftest import secure_web, tls, web  # noqa: F401  fixtures
 from tests.unit.artifacts.web import reply
 

@@ -10,7 +10,7 @@ from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec
 from tests.e2e.cluster import eventually
 from tests.kube.addons.contract import KIND, holds, installation
 from tests.kube.addons.helm import helm
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 from tests.kube.real import MINORS, RealKube
 from tests.mirrored import find_newest
 from tests.tools import missing

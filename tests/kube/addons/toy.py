@@ -3,7 +3,7 @@
 from sloth import registry
 from sloth.kube import Client
 from sloth.runtime import api_transport
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 
 ADDON = """
 name: hello

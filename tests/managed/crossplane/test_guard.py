@@ -5,7 +5,7 @@ import pytest
 from sloth.catalogue.render import LABEL
 from sloth.kube import ApiError, Client
 from sloth.phases.crossplane_guard import list_managed
-from tests.kube.addons.test_catalogue import definition
+from tests.kube.addons.test_bundled import definition
 
 GROUP = {"apiVersion": "azure.m.upbound.io/v1beta1", "kind": "ResourceGroup"}
 POLICIES = {

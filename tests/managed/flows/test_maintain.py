@@ -1,7 +1,7 @@
 """Rounds of `sloth maintain` on a managed cluster, which has no node for their memory."""
 
-from tests.bad_day.rounds import serve_webhook
-from tests.kube.addons.rollouts import RolloutRunner
+from tests.applications.kube.rollouts import RolloutRunner
+from tests.degraded_cluster.maintenance import serve_webhook
 
 
 def test_round_only_checks_and_is_remembered_here(shop, monkeypatch):

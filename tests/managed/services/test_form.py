@@ -10,7 +10,7 @@ from sloth.fleet import ClusterManager
 from sloth.fleet.plans import commands
 from sloth.model.options import Options
 from tests.managed.services.samples import SIZES, ZONES
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tests.web.chromium import check_screen, launch, open_page
 from tests.web.site import serve
 

@@ -17,7 +17,7 @@ from sloth.health.node_metrics import write_script
 from sloth.operations.health.metrics_server import ClusterMetrics, listen
 from tests import tools
 from tests.e2e.cluster import eventually
-from tests.kube.addons.test_catalogue import newest
+from tests.kube.addons.test_bundled import newest
 from tests.kube.addons.test_monitoring import answer, run, wait_ready
 from tests.ports import free_port
 

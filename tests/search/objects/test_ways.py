@@ -12,8 +12,8 @@ from sloth.assistant.tools.definitions import TOOLS
 from sloth.cli.main import app
 from sloth.web.routes import PRIVATE, PUBLIC
 from tests.kube.verbs import parsers
+from tests.runner.suites import ROOT
 from tests.search.objects.ways import WAYS
-from tests.suites import ROOT
 
 TABLE = yaml.safe_load(Path(__file__).with_name("ways_in.yaml").read_text())
 # `create` is missing because it never touches an object that exists.

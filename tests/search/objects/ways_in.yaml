@@ -63,21 +63,21 @@
     cluster/claims/mounted, cluster/claims/new_volume, catalogue/longhorn/leaving, phases/claim_pods, phases/drain, phases/volume_exchange,
     cluster/claims/databases, operations/volumes/database_copy, phases/vacate, phases/copies,
     cluster/change/address_node, operations/autoscaler/phase_annotate]
-- reason: It deletes only an application's own Job, by its uid. See tests/kube/addons/test_app.py.
+- reason: It deletes only an application's own Job, by its uid. See tests/applications/kube/test_template.py.
   modules: [applications/migration]
-- reason: They write only an application's own workloads, journal and credentials. See tests/kube/addons/test_app_access.py.
+- reason: They write only an application's own workloads, journal and credentials. See tests/applications/kube/test_access.py.
   commands: [app deploy, app rollback, app restart, app grant, app revoke, app list, app logs, app run, app exec, app psql]
   modules: [applications/pull, applications/credentials, applications/images, applications/journal, applications/stopping,
     applications/switch, cli/app/namespaced, cli/app/one_off, fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
   modules: [applications/addon, applications/namespace_level, applications/owners]
-- reason: It writes only an annotation of an application's marker. See tests/kube/addons/test_app_image_folders.py.
+- reason: It writes only an annotation of an application's marker. See tests/applications/kube/test_image_folders.py.
   modules: [applications/losses]
-- reason: It only restarts Deployments. See tests/kube/addons/test_database_clients.py.
+- reason: It only restarts Deployments. See tests/applications/kube/test_database_clients.py.
   modules: [applications/database_clients]
 - reason: It writes only the Secret with the key of an application's bucket, and restarts that application.
   modules: [applications/garage]
-- reason: It deletes a database's replicas only when their data is elsewhere. See tests/kube/addons/test_replicas.py.
+- reason: It deletes a database's replicas only when their data is elsewhere. See tests/applications/kube/test_replicas.py.
   modules: [applications/replicas]
 - reason: It changes only a condition in the status of a site's failed Certificate.
   modules: [applications/issuance]

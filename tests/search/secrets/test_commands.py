@@ -107,7 +107,7 @@ def test_support_file(marks, served, search, sloth, envelope, kube, client, name
 
 def test_output_of_a_step_that_fails(marks, search, sloth, monkeypatch):
     output = "\n".join([*marks.plant_texts("output").values(), "disk is full"])
-    monkeypatch.setattr("tests.unit.app.toy.ToyHost.run", lambda *_: [Result(exit=1, err=output)])
+    monkeypatch.setattr("tests.unit.commands.toy.ToyHost.run", lambda *_: [Result(exit=1, err=output)])
     done = sloth("up", "--yes", "--debug")
     search({"up": done.output})
     assert "disk is full" in done.output

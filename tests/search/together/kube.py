@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from sloth.errors import SlothError
 from tests.kube.workloads.cluster import ready_status
-from tests.windows.stage import CONTROL_PLANE, HOSTNAME, ScheduledKube
+from tests.maintenance_windows.stage import CONTROL_PLANE, HOSTNAME, ScheduledKube
 
 BROKEN = "broken"  # the processes of an image with this word in its tag crash
 KINDS = ("pods", "pvc", "pv", "deployments", "statefulsets", "jobs", "nodes")

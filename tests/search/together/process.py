@@ -38,8 +38,8 @@ from sloth.operations.autoscaler.stores import NodeStore
 from sloth.runtime import api_transport, prompts
 from sloth.runtime.maintenance.workplace import enter_workplace
 from tests import conftest  # noqa: F401  keeps requests for prices, versions and DNS records off the network
-from tests.bad_day import toy
-from tests.bad_day.world import Transport
+from tests.degraded_cluster import toy
+from tests.degraded_cluster.world import Transport
 from tests.search.volumes.disks import make_connector
 from tests.unit.autoscaler.standin import StandIn, secret_of
 

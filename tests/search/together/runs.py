@@ -17,7 +17,7 @@ from sloth.errors import ConnectError, SlothError
 from sloth.model.step import Ask, Wait
 from sloth.node_setup import state_copy
 from tests.search.together import process
-from tests.unit.app.world import _Locked
+from tests.unit.commands.world import _Locked
 
 POOL, MOST_NODES = "burst", 3
 _PROCESSES = multiprocessing.get_context("forkserver")

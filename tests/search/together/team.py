@@ -6,7 +6,7 @@ import time
 from itertools import count
 
 from sloth.ssh.keys import new_pair
-from tests.bad_day import toy
+from tests.degraded_cluster import toy
 from tests.search.together.runs import MOST_NODES, POOL
 
 APPS = {"shop": "shop", "blog": "team"}  # name -> namespace; `team` is a tenant

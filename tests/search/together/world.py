@@ -18,15 +18,15 @@ from sloth.model.maintenance import ROUND_FILE
 from sloth.model.step import Result
 from sloth.node_setup.maintenance.steps import SECRETS
 from sloth.ssh.keys import bare, parse
-from tests.bad_day import toy
-from tests.bad_day import world as bad_day
+from tests.degraded_cluster import toy
+from tests.degraded_cluster import world as degraded
+from tests.maintenance_windows.stage import StagedUpkeep
 from tests.search.together.kube import Kube, Kubelet
 from tests.search.volumes.disks import Disks
-from tests.unit.app import restore_flow, toy_nodes, toy_state
-from tests.unit.app import toy as plain_toy
-from tests.unit.app.toy_api import HELD
-from tests.unit.app.toy_update import override
-from tests.windows.stage import StagedUpkeep
+from tests.unit.commands import restore_flow, toy_nodes, toy_state
+from tests.unit.commands import toy as plain_toy
+from tests.unit.commands.toy_api import HELD
+from tests.unit.commands.toy_update import override
 
 DAY = 86400
 
@@ -47,8 +47,8 @@ class Cordon:
         self._client.patch("nodes", self._name, change)
 
 
-class Machines(bad_day.BadDay):
-    """The hosts of tests/bad_day. `equip` gets each new host, and `personal_keys` are the team's public SSH keys."""
+class Machines(degraded.DegradedCluster):
+    """The hosts of tests/degraded_cluster. `equip` gets each new host, and `personal_keys` are the team's public SSH keys."""
 
     def __init__(self, directory, stage, equip):
         super().__init__(directory)
@@ -115,7 +115,7 @@ class World(Disks):
         self.callback(self.kube.close)
         self.api, self.full, self._saved = self.kube.client, set(), None
         patch = self.enter_context(pytest.MonkeyPatch.context())
-        patch.setattr(bad_day, "AT_HOME", "")
+        patch.setattr(degraded, "AT_HOME", "")
         patch.setattr(plain_toy, "ADMIN", self.write_kubeconfig(self.kube.token))
         patch.setattr(toy_nodes, "node", lambda _host, name: Cordon(self.api, name))
         self._install_disks(patch)
@@ -145,7 +145,7 @@ class World(Disks):
             hosts, world.shared = deepcopy(memory)
             world.hosts.clear()
             world.dead.clear()
-            world.machines = bad_day.Machines(self.home, after=world.tick)
+            world.machines = degraded.Machines(self.home, after=world.tick)
             for name, (files, facts) in hosts.items():
                 world.host(name).files, world.host(name).facts = files, facts
             self.full.clear()

@@ -16,8 +16,8 @@ from sloth.model.step import Result
 from sloth.phases.claims.marks import MARKS
 from sloth.ssh import download
 from tests.backup_job import BackupJob
-from tests.unit.app import restore_flow, toy
 from tests.unit.backup.material import Site
+from tests.unit.commands import restore_flow, toy
 from tests.unit.ssh.ssh_server import Server
 from tests.unpacking import keep_off_this_machine, let_toys_unpack
 

@@ -27,8 +27,8 @@ from sloth.testing.kube import FakeKube
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
 from tests.kube.addons.toy import Session
 from tests.search.volumes.disks import Disks, make_connector
-from tests.unit.app import restore_flow, toy
 from tests.unit.backup.material import keys
+from tests.unit.commands import restore_flow, toy
 from tests.unpacking import read_copy
 
 

@@ -269,7 +269,7 @@ def test_set_aside_folder_is_no_duplicate_after_a_failed_move(shop):
 
 
 def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop, monkeypatch):
-    monkeypatch.setattr("sloth.phases.quorum.count_members", count_no_members)  # bad_day/test_server_move.py has an etcd
+    monkeypatch.setattr("sloth.phases.quorum.count_members", count_no_members)  # degraded_cluster/test_server_move.py has an etcd
     for node in ("work-1", "work-2"):
         shop.api.cordon(node)
     shop.provision("uploads", "cp-1")

@@ -12,7 +12,7 @@ from sloth.artifacts.store import Store
 from sloth.catalogue.folder import addon
 from sloth.model.artifact import Need
 from sloth.versions.data import version_data
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 COVERS = ("addons/source", "distributions/kubeadm/source")
 

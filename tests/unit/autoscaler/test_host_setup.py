@@ -11,7 +11,7 @@ from sloth.node_setup.custom.notes import ASK_NOTES
 from sloth.phases.host_setup import SetUpMembers
 from sloth.phases.inspect import Inspect
 from sloth.phases.stamp import FOLDER as STAMPS
-from tests.unit.app.toy import ToyHost
+from tests.unit.commands.toy import ToyHost
 
 COVERS = ("sloth/phases/host_setup.py",)
 

@@ -22,10 +22,10 @@ from sloth.operations.autoscaler.phase_annotate import KEPT, SCALE_DOWN_DISABLED
 from sloth.phases import volume_guard
 from sloth.runtime.spec import load
 from sloth.testing.kube import FakeKube
-from tests.unit.app import toy_api
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
 from tests.unit.autoscaler.test_clouds import SPEC, clouds  # noqa: F401  fixture
+from tests.unit.commands import toy_api
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 COVERS = (

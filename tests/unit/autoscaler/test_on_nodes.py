@@ -25,11 +25,11 @@ from sloth.operations.autoscaler import on_node, worker
 from sloth.operations.autoscaler.stores import NodeStore
 from sloth.operations.maintain.problems import _make_key
 from sloth.runtime.sync.packing import unpack
-from tests.unit.app import toy
-from tests.unit.app.toy_state import folder_of
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
 from tests.unit.autoscaler.test_clouds import clouds  # noqa: F401  fixture
+from tests.unit.commands import toy
+from tests.unit.commands.toy_state import folder_of
 
 COVERS = (
     "sloth/model/autoscaling.py",

@@ -15,8 +15,8 @@ from sloth.phases.machines import Machines
 from sloth.phases.preflight import LocateSuccessors, Preflight
 from sloth.runtime.logins import make_key
 from sloth.testing import FakeMachines
-from tests.unit.app.world import World
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
+from tests.unit.commands.world import World
 from tests.unit.phases.orders import Player, cluster
 
 COVERS = ("sloth/phases/fallback.py", "sloth/phases/preflight.py", "sloth/phases/purchase.py")

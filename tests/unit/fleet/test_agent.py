@@ -12,8 +12,8 @@ from sloth.demo.server import DemoKube
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet import ClusterManager, Health, KubernetesAgent
 from sloth.model.options import Options
-from tests.unit.app import toy
-from tests.unit.app.world import World
+from tests.unit.commands import toy
+from tests.unit.commands.world import World
 from tests.unit.fleet.world import add_node, in_loop
 
 PROGRAM = "/usr/bin/toy"

@@ -28,7 +28,7 @@ FILES = (
 )
 
 
-# What any healthy node answers; toy nodes answer the same (tests/unit/app/toy.py).
+# What any healthy node answers; toy nodes answer the same (tests/unit/commands/toy.py).
 SIGNS = {"disk_free": "90000", **EXAMPLE}
 
 

@@ -26,7 +26,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from sloth.operations.backup.needs import RESTORE
 from sloth.operations.upgrade.actions import UPGRADE
 from sloth.runtime.addon_notices import check_addons
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 from tests.unit.k3s_family.clusters import cluster, files
 
 COVERS = (

@@ -24,7 +24,7 @@ from sloth.runtime.run_command import execute
 from sloth.ssh.proxy import ProxySocket
 from sloth.terminal.display import DISPLAY, Display
 from tests.screen import open_screen, run_on_screen
-from tests.unit.app.world import World
+from tests.unit.commands.world import World
 
 COVERS = ("sloth/phases/survey.py", "sloth/ssh/proxy.py")
 

@@ -10,7 +10,7 @@ from sloth.cli.main import app
 from sloth.health import rules
 from sloth.health.finding import warning
 from sloth.model.secret import Secret
-from tests.unit.app import toy, toy_nodes
+from tests.unit.commands import toy, toy_nodes
 from tests.unit.health.views import object_line, system_answer
 from tests.web.overview import await_overview, put
 from tests.web.states import build_dns

@@ -93,7 +93,7 @@ def test_cluster_and_nodes_name_a_gap_and_share_one_reading(record_site, asked, 
 
 @pytest.mark.parametrize("is_local", [True, False])
 def test_local_nodes_say_that_they_show_the_whole_computer(record_site, asked, create, monkeypatch, is_local):
-    monkeypatch.setattr("tests.unit.app.world.ToyProvider.runs_here", is_local)
+    monkeypatch.setattr("tests.unit.commands.world.ToyProvider.runs_here", is_local)
     said = ["whole computer" in " ".join(get(record_site.http, target)["notes"]) for target in ("", "nodes/work-2", WEB)]
     assert said == [is_local, is_local, False]
 

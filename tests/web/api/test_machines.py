@@ -24,7 +24,7 @@ from sloth.testing.kube import Fault
 from sloth.web import rights
 from sloth.web.overview import sources
 from sloth.web.overview.probe_rules import sort_findings
-from tests.unit.app import toy
+from tests.unit.commands import toy
 from tests.unit.health.views import NOW, healthy_view, told, told_by_all
 from tests.web.overview import await_overview, subjects
 from tests.web.site import serve
@@ -38,7 +38,7 @@ pytestmark = pytest.mark.usefixtures("hurry")
 def test_risks_have_their_runs_and_the_journal_is_on_the_time_line(record_site, monkeypatch):
     monkeypatch.setattr(sources, "PROBE_AGE", 0)
     assert await_overview(record_site.http, C)["risks"] == [], "all its nodes are on this machine"
-    monkeypatch.setattr("tests.unit.app.world.ToyProvider.runs_here", False)
+    monkeypatch.setattr("tests.unit.commands.world.ToyProvider.runs_here", False)
     overview = await_overview(record_site.http, C, lambda found: found["risks"])
     assert [(each["rule"], each["command"], each["run"]["verb"]) for each in overview["risks"]] == [
         ("quorum", "sloth nodes add --cluster demo cp --count 2", "nodes-add"),

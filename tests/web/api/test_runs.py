@@ -16,7 +16,7 @@ from sloth.runtime.spec_place import forget_place
 from sloth.web.runs import store
 from sloth.web.runs.folder import Start
 from tests.cli.volumes.conftest import Storage
-from tests.unit.app.member_flow import DATA
+from tests.unit.commands.member_flow import DATA
 from tests.web.site import code_of, serve
 from tests.web.tab import Tab
 from tests.web.toys import serve_toys, wait_for

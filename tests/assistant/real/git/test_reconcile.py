@@ -16,10 +16,10 @@ from sloth.runtime.spec import data_root
 from sloth.testing import FakeMachines
 from tests.assistant.repository import git, read_all, run_commands_on_toys, write_files, write_spec
 from tests.tools import require
-from tests.unit.app.test_kept_version import release
-from tests.unit.app.toy import VERSION
 from tests.unit.backup.material import keys
 from tests.unit.backup.test_protection import Shop
+from tests.unit.commands.test_kept_version import release
+from tests.unit.commands.toy import VERSION
 from tests.version_data import NEWEST
 from tests.web.toys import wait_for
 

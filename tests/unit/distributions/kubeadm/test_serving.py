@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.suites import ROOT
+from tests.runner.suites import ROOT
 
 SCRIPT = ROOT / "distributions/kubeadm/files/install-kubelet-cert.sh"
 # Which clients get a reloaded certificate: kubernetes/kubernetes, pkg/kubelet/server/server.go of v1.35.4 and v1.36.3.

@@ -1,0 +1,68 @@
+"""Remembered reads, and the comparison of an entry under the application's lock."""
+
+import threading
+from collections import Counter
+
+import pytest
+
+from sloth.applications import journal
+from sloth.applications.images import change_image
+from sloth.kube import Client, snapshot
+from sloth.kube.snapshot import end_snapshot, remembering_reads
+from sloth.operations.addons import app_actions
+from tests.applications.kube.test_deploys import deploy, read_images
+from tests.applications.kube.test_switches import describe
+
+COVERS = ("sloth/applications", "sloth/operations/addons/image_deploy.py", "sloth/kube/snapshot.py")
+pytestmark = pytest.mark.kube
+
+
+@pytest.mark.parametrize("ending", ["write", "call", "age"])
+def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
+    client, name = app.client, f"{app.name}-note"
+    client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"text": "old"}})
+    other = threading.Thread(target=client.patch, args=("configmaps", name, {"data": {"text": "new"}}))
+    monkeypatch.setattr(snapshot, "_LIFETIME", 600.0)
+    with remembering_reads():
+        client.get("configmaps", name)
+        other.start()
+        other.join()
+        client.patch("configmaps", name, {"data": {"other": "tried"}}, dry_run=True)
+        assert client.get("configmaps", name)["data"] == {"text": "old"}
+        if ending == "write":
+            client.patch("configmaps", name, {"metadata": {"labels": {"written": "yes"}}})
+        elif ending == "call":
+            end_snapshot()
+        else:
+            monkeypatch.setattr(snapshot, "_LIFETIME", 0.0)
+        assert client.get("configmaps", name)["data"] == {"text": "new"}
+
+
+def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, monkeypatch):
+    app.deploy()
+    is_waiting, outcomes = threading.Event(), []
+    acquire = journal._acquire
+    monkeypatch.setattr(app_actions, "apply_loaded", lambda *_, **__: pytest.fail("the running deploy was taken for an edit"))
+    second = threading.Thread(target=lambda: outcomes.append(deploy(app, "shop:3")))
+
+    def migrate_slowly(text):
+        if text == "running the migration":  # the journal now has an unfinished deploy
+            monkeypatch.setattr(journal, "_acquire", lambda *given: (is_waiting.set(), acquire(*given)))
+            second.start()
+            assert is_waiting.wait(120)
+
+    with change_image(describe(app), app.client, migrate_slowly) as change:
+        change.deploy("shop:2")
+    second.join()
+    assert [outcome.text for outcome in outcomes] == [f"{app.name} runs shop:3"]
+    assert read_images(app) == {"shop:3"}
+
+
+def test_deploy_reads_an_unchanged_object_once_for_each_plan(app, monkeypatch):
+    app.deploy()
+    reads, fetch = Counter(), Client._fetch
+    monkeypatch.setattr(snapshot, "_LIFETIME", 600.0)
+    monkeypatch.setattr(Client, "_fetch", lambda client, request: reads.update([request.path]) or fetch(client, request))
+    deploy(app, "shop:2")
+    # The plans are those before the pull, of the first stage, and of the revision.
+    assert reads[f"/api/v1/namespaces/{app.name}/services/{app.name}"] == 3

@@ -1,1 +1,0 @@
-"""Ordinary conditions: an operator who is not root, a slow line, a real bucket, and volumes of real size."""

@@ -1,0 +1,31 @@
+"""`sloth plan` tells whoever creates a K3s or RKE2 cluster that no released build was tested."""
+
+from dataclasses import replace
+
+import pytest
+
+from sloth import registry
+from sloth.cluster import plan_action
+from sloth.cluster.rehearsal import rehearse
+from sloth.cluster.up_action import bring_up
+from sloth.runtime.spec import load
+from tests.unit.commands.world import World
+
+COVERS = ("sloth/cluster/rehearsal.py",)
+
+
+@pytest.mark.parametrize("is_new", [True, False])
+def test_only_new_clusters_of_these_distributions_get_the_line(tmp_path, monkeypatch, capsys, is_new):
+    real_distribution = registry.distribution
+    world = World(tmp_path).install(monkeypatch)
+    if not is_new:
+        bring_up(world.options, yes=True)
+    found = rehearse(world.options, load(world.options))
+    monkeypatch.setattr(registry, "distribution", real_distribution)
+    for name in ("kubeadm", "k3s", "rke2"):
+        spec = replace(found.loaded.spec, kubernetes=replace(found.loaded.spec.kubernetes, distribution=name))
+        renamed = replace(found, loaded=replace(found.loaded, spec=spec))
+        monkeypatch.setattr(plan_action, "rehearse", lambda *_, result=renamed: result)
+        lines = [text for text in plan_action.show_plan(world.options).warnings if "make accept" in text]
+        assert len(lines) == (is_new and name != "kubeadm")
+        assert capsys.readouterr().err.count("no released build") == len(lines)
