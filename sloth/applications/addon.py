@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -132,6 +132,10 @@ class TemplateAddon(ExternalAddon):
         if build and not self._must_pull:
             self._keep_image_folders(build, self._warnings.append)
         self._render(build or Build(has_shell=self._deployed.get("shell") == "true"))
+
+    @staticmethod
+    def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
+        return lock_application(Application.from_entry(entry), client, say)
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
         """Render with what only the cluster knows, and with a placeholder for the image."""
@@ -418,11 +422,6 @@ class TemplateAddon(ExternalAddon):
         finally:
             self.failure, self.is_rolled_back = switch.failure, switch.is_rolled_back
         return entries
-
-
-def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
-    """Return the lock to hold while an entry is compared and installed. Only an application has one."""
-    return lock_application(Application.from_entry(entry), client, say) if entry.use else nullcontext()
 
 
 def _hide_configuration(field: tuple[str, str, str]) -> tuple[str, str, str]:

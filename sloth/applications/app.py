@@ -25,10 +25,10 @@ from sloth.applications.folders import (
 from sloth.applications.network_policy import render_policy, select_ingress_controllers, select_namespace
 from sloth.applications.parts import render_part
 from sloth.applications.pods import SECOND_POD
-from sloth.applications.postgres import DATABASE, OPERATOR, OPERATOR_NAMESPACE, has_replicas, render_database
+from sloth.applications.postgres import OPERATOR, OPERATOR_NAMESPACE, has_replicas, render_database
 from sloth.applications.texts import Secrets, Variables, escape, has_reference, list_text_errors
 from sloth.catalogue.folder import APP, POSTGRES, read_template
-from sloth.catalogue.render import KEEP
+from sloth.catalogue.render import DATABASE, KEEP
 from sloth.catalogue.source import Object
 from sloth.model.autoscaling import forbid_eviction
 from sloth.model.bundled import name_entry_point

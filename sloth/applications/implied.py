@@ -1,4 +1,4 @@
-"""Completes the applications of a spec: the addons that serve them, their neighbours, and their deployed images."""
+"""Completes the applications of a spec: the addons that serve them, and their deployed images."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.applications.app import list_ports, list_public_ports
-from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
+from sloth.applications.app import list_public_ports
+from sloth.applications.application import get_database_values, has_own_database, is_application
 from sloth.applications.bucket import GARAGE, uses_garage
 from sloth.applications.domain import (
     ACME,
@@ -21,11 +21,9 @@ from sloth.applications.domain import (
 )
 from sloth.applications.postgres import OPERATOR, has_replicas
 from sloth.catalogue.bundled import is_provided, running_components
-from sloth.catalogue.folder import APP, addon_of, read_template
+from sloth.catalogue.folder import addon_of
 from sloth.catalogue.site_address import count_lasting_nodes
-from sloth.model.addon_settings import ServiceWait
 from sloth.model.bundled import INGRESS
-from sloth.model.cluster import Cluster
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 
@@ -133,29 +131,6 @@ def with_deployed_images(spec: ClusterSpec, record: Record | None) -> ClusterSpe
         return entry.with_image(deployed.image) if deployed and is_kept else entry
 
     return replace(spec, addons=tuple(map(complete, spec.addons)))
-
-
-def find_wait(entry: AddonSpec, cluster: Cluster) -> ServiceWait | None:
-    """Return the Services of an application's namespace, or None if the nodes have no image with which to wait for them."""
-    entries = [each for each in cluster.spec.addons if each.use and each.enabled and each.namespace == entry.namespace]
-    services = [f"{name_database(each)}:5432" for each in entries if has_own_database(each)]
-    for each in entries:
-        ports = list_ports(each.values)
-        if ports and each.values.get("replicas", 1):  # a policy allows all ports at once, so one port is enough
-            services.append(f"{each.name}:{ports.get('http', next(iter(ports.values())))['port']}")
-    image = _find_wait_image(cluster)
-    return ServiceWait(image, tuple(sorted(services))) if image else None
-
-
-def _find_wait_image(cluster: Cluster) -> str:
-    """Return the nodes' BusyBox, which every application brings."""
-    (image,) = read_template(APP).images
-    artifacts, pinned = cluster.delivery.artifacts, cluster.record.find_pinned_version(image["name"])
-    delivered = next((each for each in artifacts if each.name == image["name"]), None)
-    if delivered and not (delivered.is_placeholder and pinned):
-        return delivered.ref
-    # `sloth app deploy` loads no artifacts, and a plan may have only placeholders.
-    return str(image["ref"]).format(version=pinned or image["version"])
 
 
 def _with_values(entry: AddonSpec, **defaults: Any) -> AddonSpec:

@@ -6,6 +6,7 @@ import copy
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from sloth.applications.app import list_ports
 from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
 from sloth.applications.calls import find_object_calls
 from sloth.applications.marker import read_configuration
@@ -16,6 +17,7 @@ from sloth.catalogue.placement import look_up, name_of
 from sloth.catalogue.source import Calls, Fetcher, Object
 from sloth.kube.pod_security import pod_of
 from sloth.model.addon_plan import AddonLoss
+from sloth.model.addon_settings import ServiceWait
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
@@ -54,7 +56,8 @@ class Isolation:
         self._open = (set(map(name_of, policies)) & set(map(name_of, filter(None, running)))) - self._live.keys()
         # Only a command with a plan may cut off the callers of an application that is open today.
         self.is_postponed = bool(self._open) and not self._live and self._entry.is_deploy and self._entry.is_isolated_by_default
-        self.wait = self._configuration.wait if self.is_postponed and self._configuration else wanted.service_wait
+        wait = find_wait(wanted.neighbours, wanted.wait_image)
+        self.wait = self._configuration.wait if self.is_postponed and self._configuration else wait
         self.policies: dict[str, Object] = {}
         if policies and not self.is_postponed:
             calls = self._read_calls(is_new=len(self._live) < len(policies))
@@ -167,3 +170,13 @@ def _with_raw(item: Object) -> Object:
             if not context:
                 del container["securityContext"]
     return item
+
+
+def find_wait(entries: Sequence[AddonSpec], image: str) -> ServiceWait | None:
+    """Return the Services of these entries, or None if the nodes have no image with which to wait for them."""
+    services = [f"{name_database(each)}:5432" for each in entries if has_own_database(each)]
+    for each in entries:
+        ports = list_ports(each.values)
+        if ports and each.values.get("replicas", 1):  # a policy allows all ports at once, so one port is enough
+            services.append(f"{each.name}:{ports.get('http', next(iter(ports.values())))['port']}")
+    return ServiceWait(image, tuple(sorted(services))) if image else None

@@ -1,4 +1,4 @@
-"""The objects of a PostgreSQL database, its password and extensions, and the guard of its major version.
+"""The objects of a PostgreSQL database, its password and its extensions.
 
 See addons/postgres/README.md.
 """
@@ -15,8 +15,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications.parts import render_part
 from sloth.applications.pods import get_container
 from sloth.catalogue.folder import POSTGRES, read_template
-from sloth.catalogue.placement import look_up
-from sloth.catalogue.render import CONFIG, KEEP
+from sloth.catalogue.render import CONFIG, DATABASE, KEEP
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
 from sloth.kube.workloads.quantity import quantity
@@ -28,8 +27,6 @@ if TYPE_CHECKING:
 
 CONTAINER = "postgres"
 KEYS = ("url", "host", "port", "name", "user", "password")  # of the Secret
-DATABASE = "sloth.dev/postgres"  # label of all its objects: the database's name
-MAJOR = "sloth.dev/postgres-major"  # label of its claim
 DEBIAN = "trixie"  # never change it for an existing major: another C library sorts differently, which breaks indexes
 _MAJOR_IN_TAG = re.compile(r"(?:(?:^|/)(?:postgres|postgis):|:(?:[^/]*-)?pg)([1-9][0-9])\b[^/]*$")
 OFFICIAL_IMAGE = "docker.io/library/postgres"
@@ -238,43 +235,6 @@ def create_password(name: str, namespace: str, client: Client, labels: Mapping[s
     except ApiError as error:
         if error.status != 409 or lacks_password(name, namespace, client):
             raise
-
-
-def refuse_other_major(objects: Sequence[Object], client: Client, *, is_project: bool = False) -> None:
-    """Raise KubernetesError if a database among these objects has a claim with data of another major version."""
-    claims = [item for item in objects if item.get("kind") == "PersistentVolumeClaim" and _read_label(item, MAJOR)]
-    if not claims:
-        return
-    for claim, live in zip(claims, look_up(claims, client), strict=True):
-        wanted, stored = _read_label(claim, MAJOR), _read_label(live or {}, MAJOR)
-        if stored and stored != wanted:
-            name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
-            raise KubernetesError(
-                "addons/postgres-major",
-                f"the database {namespace}/{name} has data of PostgreSQL {stored}, which {wanted} cannot open",
-                detail=_describe_move(name, namespace, stored, wanted, is_project=is_project),
-                hint=f"sloth kube get statefulsets,persistentvolumeclaims -n {namespace} -l {DATABASE}={name}",
-            )
-
-
-def _describe_move(name: str, namespace: str, stored: str, wanted: str, *, is_project: bool) -> str:
-    new = f"{name.removesuffix(f'-{stored}')}-{wanted}"
-    if is_project:
-        version, place = f"database = {{ version = {stored} }}", " of the cluster"
-        switch = f'Set `database = "{new}"` for this namespace in pyproject.toml, and deploy'
-    else:
-        version, place = f"version: {stored}", ", before the application"
-        switch = f"Give the application `database: {new}`, and deploy it"
-    return (
-        f"Keep `{version}`. To move the data to {wanted}:\n"
-        f"1. Add this to spec.addons{place}, and run `sloth up`:\n"
-        f"   {{name: {new}, use: postgres, namespace: {namespace}, values: {{version: {wanted}}}}}\n"
-        "2. Stop what writes to the database, and copy it:\n"
-        f"   sloth kube exec -n {namespace} statefulset/{name} -- pg_dump > {name}.sql\n"
-        f"   sloth kube exec -n {namespace} -i statefulset/{new} -- psql -1 -v ON_ERROR_STOP=1 -f - < {name}.sql\n"
-        f"3. {switch}.\n"
-        f"The PVC {name} keeps the old data until you delete it."
-    )
 
 
 def _read_label(item: Object, label: str) -> str:

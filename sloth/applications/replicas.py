@@ -15,8 +15,6 @@ from sloth.applications.network_policy import denies_egress
 from sloth.applications.postgres import (
     CLUSTERS,
     CONTAINER,
-    DATABASE,
-    MAJOR,
     OWNER,
     REPLICATED_OWNER,
     is_primary,
@@ -26,7 +24,7 @@ from sloth.applications.postgres import (
 )
 from sloth.applications.rollout import STUCK_SECONDS, examine_pod, read_log
 from sloth.catalogue.placement import name_of
-from sloth.catalogue.render import KEEP
+from sloth.catalogue.render import DATABASE, KEEP, MAJOR
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError

@@ -13,8 +13,8 @@ from sloth.applications.image_folders import list_unkept
 from sloth.applications.losses import search_pod
 from sloth.applications.marker import Configuration, read_deployed
 from sloth.applications.pods import find_web, has_second_pod, list_live_pods
-from sloth.applications.postgres import DATABASE
 from sloth.catalogue.placement import name_of
+from sloth.catalogue.render import DATABASE
 from sloth.catalogue.source import Object
 from sloth.model.spec import AddonSpec
 

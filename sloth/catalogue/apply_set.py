@@ -85,7 +85,7 @@ def plan_set(
     take_over: Sequence[str] = (),
 ) -> Proposal:
     """What applying these would change. `say` names who changed fields that go back. Raises ApiError, KubernetesError."""
-    from sloth.applications.postgres import refuse_other_major  # these load sloth.kube, which `sloth validate` does without
+    from sloth.catalogue.guard import refuse_other_major  # these load sloth.kube, which `sloth validate` does without
     from sloth.catalogue.placeholders import without_filled_keys
     from sloth.kube.applying.manifests import Manifest
 

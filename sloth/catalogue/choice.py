@@ -15,7 +15,7 @@ from sloth.catalogue.autoscaler import allow_eviction, connection, pool_facts
 from sloth.catalogue.bundled import closed_facts, find_closed_namespaces
 from sloth.catalogue.clouds import cloud_facts, ingress_annotations, managed_region, with_one_default
 from sloth.catalogue.external_dns import dns_facts, with_dns
-from sloth.catalogue.folder import APP, CNI, STAGES, UNVERSIONED, Addon, Release, addon, addon_of, catalogue
+from sloth.catalogue.folder import APP, CNI, STAGES, UNVERSIONED, Addon, Release, addon_of, catalogue, read_template
 from sloth.catalogue.ingress import ingress_facts, list_dns_targets, needs_host_ports, tcp_facts, with_surge
 from sloth.catalogue.installation import ExternalInstallation, Installation, has_written_secrets
 from sloth.catalogue.networking import (
@@ -30,7 +30,7 @@ from sloth.catalogue.own_images import find_own_images
 from sloth.catalogue.proxy_protocol import NO_PROXY_FACTS, proxy_facts, with_proxy_off
 from sloth.catalogue.quota import with_critical_quotas
 from sloth.catalogue.render import Scope, filled, in_namespace, labelled, render, restarting, scope_of, with_images
-from sloth.catalogue.snapshots import SNAPSHOTS, snapshot_facts, supports_snapshots
+from sloth.catalogue.snapshots import snapshot_facts
 from sloth.catalogue.source import Fetcher
 from sloth.catalogue.ui import NAME as UI
 from sloth.catalogue.ui import ui_facts
@@ -38,14 +38,11 @@ from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError
 from sloth.mesh.wireguard import DEFAULT_MTU
 from sloth.model.addon_plan import AddonLoss
-from sloth.model.addon_settings import ServiceWait
 from sloth.model.artifact import Delivery, Need
-from sloth.model.autoscaling import AUTOSCALER, scales_on_nodes
 from sloth.model.bundled import INGRESS, PROFILE_POLICY
 from sloth.model.cluster import Cluster
 from sloth.model.dns_cache import DNS_CACHE
 from sloth.model.hardening import verifies_kubelets
-from sloth.model.record import Record
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec, ClusterSpec, DnsSpec, OidcSpec
 
@@ -74,7 +71,8 @@ class Chosen:
     implied: Mapping[str, Any] = field(default_factory=dict)  # values of its chart that follow from the rest of the spec
     implied_if_new: Mapping[str, Any] = field(default_factory=dict)  # further ones, which an older Cilium does not get
     profile_policy: str = ""  # the NetworkPolicy with which the distribution may have closed namespaces
-    service_wait: ServiceWait | None = None  # of an application
+    neighbours: Sequence[AddonSpec] = ()  # of an application: the applications and databases of its namespace, including itself
+    wait_image: str = ""  # with which its pods wait for their Services
     dns_targets: Sequence[str] = ()  # of a site, for external-dns
     entries: Sequence[AddonSpec] = ()  # all enabled entries of the spec, if this entry is isolated
 
@@ -113,9 +111,10 @@ class Chosen:
             found = replace(found, entries=tuple(entry for entry in cluster.spec.addons if entry.enabled))
         if spec.use != APP:
             return found
-        from sloth.applications.implied import find_wait
-
-        return replace(found, service_wait=find_wait(spec, cluster), dns_targets=list_dns_targets(spec, cluster))
+        neighbours = [each for each in cluster.spec.addons if each.use and each.enabled and each.namespace == spec.namespace]
+        return replace(
+            found, neighbours=neighbours, wait_image=_find_wait_image(cluster), dns_targets=list_dns_targets(spec, cluster)
+        )
 
     def _with_closed_namespaces(self, client: Client) -> Chosen:
         if not self.profile_policy:
@@ -157,7 +156,7 @@ class Chosen:
         version = self.release.version
         if self.spec.external:
             wanted = ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key, entries=self.entries)
-            return replace(wanted, service_wait=self.service_wait, dns_targets=self.dns_targets)
+            return replace(wanted, neighbours=self.neighbours, wait_image=self.wait_image, dns_targets=self.dns_targets)
         customized = bool(self.spec.values.get("chart"))
         notes: list[str] = []
         warnings: list[str] = []
@@ -241,6 +240,17 @@ class Chosen:
         return [labelled(in_namespace(item, self.addon.namespace), self.name) for item in own]
 
 
+def _find_wait_image(cluster: Cluster) -> str:
+    """Return the nodes' BusyBox, which every application brings."""
+    (image,) = read_template(APP).images
+    artifacts, pinned = cluster.delivery.artifacts, cluster.record.find_pinned_version(image["name"])
+    delivered = next((each for each in artifacts if each.name == image["name"]), None)
+    if delivered and not (delivered.is_placeholder and pinned):
+        return delivered.ref
+    # `sloth app deploy` loads no artifacts, and a plan may have only placeholders.
+    return str(image["ref"]).format(version=pinned or image["version"])
+
+
 def _merge_values(base: Any, over: Any) -> Any:
     """As Helm merges values files. A `null` stays: it removes a default of the chart."""
     if not (isinstance(base, Mapping) and isinstance(over, Mapping)):
@@ -312,42 +322,6 @@ def facts(spec: ClusterSpec) -> Mapping[str, Any]:
         **tcp_facts(spec),
         **snapshot_facts(spec),
     }
-
-
-def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str, str] | None = None) -> ClusterSpec:
-    """The spec with the addons that are on by default and that it neither names nor replaces, and with installed versions.
-
-    A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
-    nothing in it by itself, except its backups. `pinned`: versions of sloth.lock, for addons that are not installed yet.
-    """
-    if any(addon_spec.use for addon_spec in spec.addons):
-        from sloth.applications.implied import with_deployed_images, with_site_addons
-
-        spec = with_deployed_images(with_site_addons(spec), record)
-    named = {addon_spec.name for addon_spec in spec.addons}
-    served = {capability for addon_spec in spec.addons if addon_spec.enabled for capability in addon_of(addon_spec).provides}
-    names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
-    if spec.network.cni != "mesh":
-        served.add("network-policy")  # the task of that network
-    more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(addon(name).provides)]
-    if spec.network.cni not in ("mesh", "none", *named):
-        more.append(AddonSpec(name=spec.network.cni))
-    if scales_on_nodes(spec) and AUTOSCALER not in named:
-        more.append(AddonSpec(name=AUTOSCALER))
-    # An installed schedule stays in the spec with `schedule: never`, so that `up` suspends it.
-    needs_snapshots = not spec.backup.is_off or (record and SNAPSHOTS in record.addons)
-    if supports_snapshots(spec) and needs_snapshots and SNAPSHOTS not in named:
-        more.append(AddonSpec(name=SNAPSHOTS))
-    have = {**(pinned or {}), **(record.addons if record else {})}
-    more = [replace(addon_spec, is_implied=True) for addon_spec in more]
-    return replace(spec, addons=tuple(_kept(addon_spec, have.get(addon_spec.name, "")) for addon_spec in (*spec.addons, *more)))
-
-
-def _kept(addon_spec: AddonSpec, installed: str) -> AddonSpec:
-    """With the installed version, unless the spec says one. That of an external addon is in the spec only."""
-    if addon_spec.external or addon_spec.version or not installed:
-        return addon_spec
-    return replace(addon_spec, version=installed, version_is_kept=True)
 
 
 def defaults(distribution: str) -> tuple[str, ...]:

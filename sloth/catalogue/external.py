@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -50,6 +51,7 @@ from sloth.kube.applying.proposal import Proposal
 from sloth.kube.applying.work import item_of
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
 from sloth.model.record import FailedDeploy
+from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -101,6 +103,11 @@ class ExternalAddon:
         shared = {each.name for each in self._shared}
         self._objects = [each for each in objects if not (is_namespace(each) and each["metadata"]["name"] in shared)]
         self._new_namespace = look_up([bare_namespace(self._namespace)], client) == [None]
+
+    @staticmethod
+    def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
+        """Return the lock to hold while an entry is compared and installed. Only applications and databases have one."""
+        return nullcontext()
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
         return source.objects

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING
 from sloth.catalogue.folder import is_catalogue_chart
 from sloth.catalogue.generated import SecretKey
 from sloth.catalogue.placement import DEFINITION, identify, look_up, name_of
-from sloth.catalogue.render import LABEL, RELEASE_NAME
+from sloth.catalogue.render import DATABASE, LABEL, MAJOR, RELEASE_NAME
 from sloth.catalogue.source import Object, with_changes
+from sloth.errors import KubernetesError
 from sloth.kube.applying.consent import add_losses
 from sloth.kube.applying.difference import is_secret
 from sloth.kube.applying.inventory import asks_to_be_kept
@@ -171,3 +172,44 @@ def describe_renewals(
         needs: Needs = "lose-volumes" if locks_out or promised else "yes"
         found.append(AddonLoss(kind=kind, namespace=namespace, name=name, text=text, needs=needs))
     return list(dict.fromkeys(found))
+
+
+def refuse_other_major(objects: Sequence[Object], client: Client, *, is_project: bool = False) -> None:
+    """Raise KubernetesError if a database among these objects has a claim with data of another major version."""
+    claims = [item for item in objects if item.get("kind") == "PersistentVolumeClaim" and _read_major(item)]
+    if not claims:
+        return
+    for claim, live in zip(claims, look_up(claims, client), strict=True):
+        wanted, stored = _read_major(claim), _read_major(live or {})
+        if stored and stored != wanted:
+            name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
+            raise KubernetesError(
+                "addons/postgres-major",
+                f"the database {namespace}/{name} has data of PostgreSQL {stored}, which {wanted} cannot open",
+                detail=_describe_move(name, namespace, stored, wanted, is_project=is_project),
+                hint=f"sloth kube get statefulsets,persistentvolumeclaims -n {namespace} -l {DATABASE}={name}",
+            )
+
+
+def _describe_move(name: str, namespace: str, stored: str, wanted: str, *, is_project: bool) -> str:
+    new = f"{name.removesuffix(f'-{stored}')}-{wanted}"
+    if is_project:
+        version, place = f"database = {{ version = {stored} }}", " of the cluster"
+        switch = f'Set `database = "{new}"` for this namespace in pyproject.toml, and deploy'
+    else:
+        version, place = f"version: {stored}", ", before the application"
+        switch = f"Give the application `database: {new}`, and deploy it"
+    return (
+        f"Keep `{version}`. To move the data to {wanted}:\n"
+        f"1. Add this to spec.addons{place}, and run `sloth up`:\n"
+        f"   {{name: {new}, use: postgres, namespace: {namespace}, values: {{version: {wanted}}}}}\n"
+        "2. Stop what writes to the database, and copy it:\n"
+        f"   sloth kube exec -n {namespace} statefulset/{name} -- pg_dump > {name}.sql\n"
+        f"   sloth kube exec -n {namespace} -i statefulset/{new} -- psql -1 -v ON_ERROR_STOP=1 -f - < {name}.sql\n"
+        f"3. {switch}.\n"
+        f"The PVC {name} keeps the old data until you delete it."
+    )
+
+
+def _read_major(claim: Object) -> str:
+    return str(((claim.get("metadata") or {}).get("labels") or {}).get(MAJOR, ""))

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.catalogue.source import Fetcher, Object
 from sloth.model.addon_plan import AddonLoss
-from sloth.model.addon_settings import ServiceWait
 from sloth.model.redaction import find_secrets
 from sloth.model.spec import AddonSpec
 
@@ -44,7 +43,8 @@ class ExternalInstallation:
     version: str
     fetcher: Fetcher
     key: str
-    service_wait: ServiceWait | None = None  # of an application
+    neighbours: Sequence[AddonSpec] = ()  # of an application: the applications and databases of its namespace, including itself
+    wait_image: str = ""  # with which its pods wait for their Services
     dns_targets: Sequence[str] = ()  # of a site, for external-dns
     entries: Sequence[AddonSpec] = ()  # all enabled entries of the spec, if this entry is isolated
 

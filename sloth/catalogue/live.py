@@ -120,12 +120,15 @@ def _choose_rendering(wanted: Installation, client: Client) -> tuple[Sequence[Ob
 def _compare_external(
     wanted: ExternalInstallation, client: Client, say: Say, earlier: Earlier
 ) -> tuple[ExternalAddon, Comparison]:
-    from sloth.applications.addon import TemplateAddon
+    with _choose_patience(wanted, say), remembering_reads() if wanted.spec.use else nullcontext():
+        addon = _choose_class(wanted)(wanted, client, earlier)
+        return addon, addon.compare(say)
+
+
+def _choose_class(wanted: ExternalInstallation) -> type[ExternalAddon]:
     from sloth.catalogue.external import ExternalAddon  # most clusters have none, and every run compares
 
-    with _choose_patience(wanted, say), remembering_reads() if wanted.spec.use else nullcontext():
-        addon = (TemplateAddon if wanted.spec.use else ExternalAddon)(wanted, client, earlier)
-        return addon, addon.compare(say)
+    return wanted.fetcher.load_template_class() if wanted.spec.use else ExternalAddon
 
 
 def _choose_patience(wanted: Installation | ExternalInstallation, say: Say) -> AbstractContextManager[None]:
@@ -242,9 +245,7 @@ class Installer:
         return entries
 
     def _apply_external(self, wanted: ExternalInstallation, client: Client, say: Say, wait: _Wait) -> list[Entry]:
-        from sloth.applications.addon import lock_entry
-
-        with lock_entry(wanted.spec, client, say):
+        with _choose_class(wanted).lock_entry(wanted.spec, client, say):
             addon, comparison = retry_until_admitted(lambda _: self._compare_when_served(wanted, client, say))
             try:
                 entries = addon.install(comparison, self.seal, self.consent, say, partial(wait, wanted))

@@ -115,6 +115,9 @@ class Fetcher(Protocol):
     def fetch(self, spec: AddonSpec) -> Source:
         """The same content for the whole run. Raises SlothError."""
 
+    def load_template_class(self) -> type[Any]:
+        """Return the subclass of `ExternalAddon` that compares and deploys an entry with `use`."""
+
     def read_calls(self, spec: AddonSpec) -> Calls:
         """Find the addresses in an entry's values, secrets, files and manifests. What cannot be read counts as unknown."""
 

@@ -16,8 +16,8 @@ def register(app: typer.Typer) -> None:
     def validate(options: Options, file: SpecFile = None) -> Outcome:
         """Check the cluster spec and report all problems."""
         from sloth import registry
-        from sloth.catalogue.choice import with_defaults
         from sloth.catalogue.notices import addon_warnings
+        from sloth.config.default_addons import with_defaults
         from sloth.config.rules.maintenance import list_idle_fields
         from sloth.contracts.cloud_spec import CloudSpec
         from sloth.runtime.addon_paths import require_addon_paths

@@ -26,6 +26,7 @@ from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 if TYPE_CHECKING:
+    from sloth.catalogue.external import ExternalAddon
     from sloth.kube.applying.redact_secrets import Seal
 
 _SEALED = "the charts of a saved plan"
@@ -64,6 +65,11 @@ class ExternalAddons:
         """Raises SlothError."""
         with self._entry_locks.setdefault(spec.name, threading.RLock()):
             return self._fetch(spec)
+
+    def load_template_class(self) -> type[ExternalAddon]:
+        from sloth.applications.addon import TemplateAddon  # slow to import
+
+        return TemplateAddon
 
     def read_calls(self, spec: AddonSpec) -> Calls:
         """Find the addresses that an entry names, once for the run."""

@@ -7,7 +7,7 @@ import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, NamedTuple, Protocol
+from typing import Any, ClassVar, NamedTuple, Protocol
 from urllib.parse import quote, urlencode
 
 import msgspec
@@ -235,3 +235,22 @@ def _check_header(parameter: Parameter, text: str) -> str:
     if not (text.isascii() and text.isprintable()) or text != text.strip():
         raise parameter.refuse("a header takes printable ASCII only, without blanks at its ends")
     return text
+
+
+class ServiceLike(Protocol):
+    """What the server and the client need from a `Service`. They cannot import that class, because its `client` uses both."""
+
+    max_body_bytes: ClassVar[int]
+    threads_per_handler: ClassVar[int]
+    pass_headers: ClassVar[Sequence[str]]
+    forward_token: ClassVar[bool | None]
+    service_codecs: ClassVar[Sequence[Codec]]
+
+    async def on_start(self) -> None: ...
+    async def on_stop(self) -> None: ...
+    async def is_ready(self) -> bool: ...
+    def error_body(self, fault: Fault) -> Any: ...
+    @classmethod
+    def service_name(cls) -> str: ...
+    @classmethod
+    def actions(cls) -> tuple[Action, ...]: ...

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from sloth.micro.actions import Action
+from sloth.micro.actions import Action, ServiceLike
 from sloth.micro.asgi import Headers, Scope, Send, respond_fault
 from sloth.micro.codecs import JSON, Codec
 from sloth.micro.context import PARTIAL_HEADER, Context, encode_header
@@ -13,7 +13,6 @@ from sloth.micro.contract import read_error_type
 from sloth.micro.faults import PROBLEM_TYPE, Fault
 from sloth.micro.files import File, write_file_headers
 from sloth.micro.kinds import Mismatch
-from sloth.micro.service import Service
 from sloth.micro.shapes import create_shape
 
 log = logging.getLogger("sloth.micro")
@@ -59,7 +58,7 @@ def complete_head(headers: Headers, context: Context) -> Headers:
 class ErrorWriter:
     """Sends faults: as the service's own `error_body`, unless it has none or the caller asks for problem details."""
 
-    def __init__(self, service: Service) -> None:
+    def __init__(self, service: ServiceLike) -> None:
         kind = read_error_type(type(service))
         self._service = service
         self._shape = None if kind is None else create_shape(kind)

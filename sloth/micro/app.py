@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import parse_qs, quote
 
-from sloth.micro.actions import Action, Guard
+from sloth.micro.actions import Action, Guard, ServiceLike
 from sloth.micro.admission import fail_closed, list_service_guards
 from sloth.micro.answers import Content, ErrorWriter, complete_head, encode_answer
 from sloth.micro.asgi import ROUTE, Receive, Scope, Send, read_headers, respond
@@ -33,7 +33,6 @@ from sloth.micro.files import File
 from sloth.micro.guards import guards_for
 from sloth.micro.provision import provide
 from sloth.micro.router import Router
-from sloth.micro.service import Service
 from sloth.micro.streams import Stream
 from sloth.micro.validation import refuse_fields
 
@@ -45,7 +44,7 @@ log = logging.getLogger("sloth.micro")
 class App:
     """Any ASGI server can run it. Raises ConfigError with the mistakes of the class."""
 
-    def __init__(self, service: Service) -> None:
+    def __init__(self, service: ServiceLike) -> None:
         self.service = service
         actions = service.actions()
         self._router = Router(actions)

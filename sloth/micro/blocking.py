@@ -15,12 +15,11 @@ from contextlib import aclosing, asynccontextmanager, suppress
 from functools import partial
 from typing import Any, TypeVar
 
-from sloth.micro.actions import Action
+from sloth.micro.actions import Action, ServiceLike
 from sloth.micro.context import Context, current
 from sloth.micro.faults import Fault
 from sloth.micro.per_loop import resources
 from sloth.micro.provision import Recipe, provide, walk_recipes
-from sloth.micro.service import Service
 from sloth.micro.stalls import list_frames, locate_frames
 from sloth.micro.threads import RequestThread, Worker, is_blocking, run_async
 
@@ -31,17 +30,17 @@ _END = object()
 log = logging.getLogger("sloth.micro")
 
 
-def needs_thread(service: Service, method: str, recipes: Mapping[str, Recipe]) -> bool:
+def needs_thread(service: ServiceLike, method: str, recipes: Mapping[str, Recipe]) -> bool:
     """Whether a handler or one of its providers is a plain `def`."""
     return is_blocking(getattr(type(service), method)) or any(recipe.blocks for recipe in walk_recipes(recipes))
 
 
-def find_threads(service: Service) -> ServiceThreads:
+def find_threads(service: ServiceLike) -> ServiceThreads:
     """Return the threads of a service on the running loop."""
     return resources().share((ServiceThreads, id(service)), partial(ServiceThreads, service))
 
 
-async def call_listener(service: Service, method: str, recipes: Mapping[str, Recipe], event: object) -> None:
+async def call_listener(service: ServiceLike, method: str, recipes: Mapping[str, Recipe], event: object) -> None:
     """Call the handler of an event, in a thread if it needs one."""
     handler = partial(getattr(service, method), event)
     if needs_thread(service, method, recipes):
@@ -54,7 +53,7 @@ async def call_listener(service: Service, method: str, recipes: Mapping[str, Rec
 class ServiceThreads:
     """Each handler has its own limit, so one that is slow, or that calls another, takes no thread from the others."""
 
-    def __init__(self, service: Service) -> None:
+    def __init__(self, service: ServiceLike) -> None:
         self._service = service
         self._idle: list[Worker] = []
         self._slots = defaultdict[str, asyncio.Semaphore](lambda: asyncio.Semaphore(service.threads_per_handler))

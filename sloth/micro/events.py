@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 from msgspec.inspect import multi_type_info
 from prometheus_client import Counter
 
+from sloth.micro.actions import ServiceLike
 from sloth.micro.blocking import call_listener
 from sloth.micro.brokers import Message, open_broker
 from sloth.micro.brokers.base import ATTEMPTS, ID_HEADER, Delivery, Failure, Subscription, consume
@@ -42,7 +43,6 @@ from sloth.micro.parameters import Parameter
 from sloth.micro.pending import watch_calls_with
 from sloth.micro.per_loop import resources
 from sloth.micro.provision import Recipe, read_recipes
-from sloth.micro.service import Service
 from sloth.micro.signature import check_kind, read_signature
 from sloth.micro.tracing import inject, span
 
@@ -166,18 +166,18 @@ async def wait_for_events() -> None:
             await outbox.flush()
 
 
-def subscribed_events(service: type[Service]) -> list[str]:
+def subscribed_events(service: type[ServiceLike]) -> list[str]:
     """The names of the events that a class handles. Raises ConfigError with all its mistakes."""
     return sorted({listener.event for listener in _find_listeners(service)})
 
 
-def list_handlers(service: type[Service]) -> list[tuple[str, str]]:
+def list_handlers(service: type[ServiceLike]) -> list[tuple[str, str]]:
     """Return the group and the event of each handler whose replicas share the events."""
     shared = [each for each in _find_listeners(service) if not each.delivery.every_replica]
     return [(each.group, each.event) for each in shared]
 
 
-def check_events(services: Iterable[type[Service]]) -> list[tuple[str, str]]:
+def check_events(services: Iterable[type[ServiceLike]]) -> list[tuple[str, str]]:
     """Place and text of each event that the services of one project would mistake for another, or miss."""
     subscribed: list[type] = []
     mistakes, in_routes = [], set[type]()
@@ -207,12 +207,12 @@ def check_events(services: Iterable[type[Service]]) -> list[tuple[str, str]]:
     return [(source, text) for source, text in mistakes if text]
 
 
-def _list_route_classes(service: type[Service]) -> set[type]:
+def _list_route_classes(service: type[ServiceLike]) -> set[type]:
     kinds = [kind for action in service.actions() for kind in (action.returns, *(it.kind for it in action.parameters))]
     return {find_class(part) for info in multi_type_info(kinds) for part in walk_type(info)}
 
 
-def _find_listeners(service: type[Service]) -> list[_Listener]:
+def _find_listeners(service: type[ServiceLike]) -> list[_Listener]:
     marked = {
         name: value
         for base in reversed(service.__mro__)
@@ -272,7 +272,7 @@ def _check_event(kind: Any, others: list[type]) -> None:
         raise TypeError(f"the event {reason}")
 
 
-def _check_handler(service: type[Service], function: Any, recipes: dict[str, Recipe]) -> None:
+def _check_handler(service: type[ServiceLike], function: Any, recipes: dict[str, Recipe]) -> None:
     if reason := check_kind(function, service):
         raise TypeError(reason)
     try:
@@ -285,7 +285,7 @@ def _check_handler(service: type[Service], function: Any, recipes: dict[str, Rec
 
 
 @asynccontextmanager
-async def subscribe_all(service: Service) -> AsyncIterator[None]:
+async def subscribe_all(service: ServiceLike) -> AsyncIterator[None]:
     """Handle the service's events until the block ends, and then those that have arrived. Raises ConfigError."""
     listeners = _find_listeners(type(service))
     subscribed = _list_subscribed()
@@ -327,7 +327,7 @@ def _warn_of_origin(origin: str, own: str) -> None:
     )
 
 
-async def _handle(service: Service, listener: _Listener, message: Message) -> Failure | None:
+async def _handle(service: ServiceLike, listener: _Listener, message: Message) -> Failure | None:
     name, result = service.service_name(), "ok"
     failure, is_ours = None, False
     event_id = message.headers.get(ID_HEADER) or _create_id()

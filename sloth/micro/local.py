@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from sloth.micro.actions import ServiceLike
 from sloth.micro.app import App
-from sloth.micro.service import Service
 
-SERVED: dict[type[Service], App] = {}  # by `testing.serving`
-_created: dict[type[Service], App] = {}
+SERVED: dict[type[ServiceLike], App] = {}  # by `testing.serving`
+_created: dict[type[ServiceLike], App] = {}
 
 
-def find_local(service: type[Service]) -> App:
+def find_local(service: type[ServiceLike]) -> App:
     """The instance that is served; without one, an instance made without arguments, whose hooks never run."""
     if app := SERVED.get(service):
         return app

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, list_untainted_images, uses_helm, with_defaults
+from sloth.catalogue.choice import chosen, list_untainted_images, uses_helm
+from sloth.config.default_addons import with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, MakesMachines, Provider, WorksAhead
 from sloth.errors import ConfigError, MachinesError, UsageError

@@ -67,7 +67,7 @@ class Lab:
     def prepare_image(self, *, baked: bool) -> None:
         """Build the servers' image, with or without Kubernetes."""
         from sloth import registry
-        from sloth.catalogue.choice import with_defaults
+        from sloth.config.default_addons import with_defaults
         from sloth.runtime.artifacts import deliver_versions
         from sloth.runtime.spec import mirror_spec
 

@@ -10,7 +10,7 @@ from sloth.kube import Client
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
 from tests.kube.world import world
-from tools.bench.kube import bench_python
+from tools.bench.kube_clients import bench_python
 
 TEXT = (Path(__file__).resolve().parents[2] / "docs" / "guide" / "coming-from-python-clients.md").read_text()
 PROGRAMS = re.findall(r"^```python\n(.*?)^```\n\n```text\n(.*?)^```$", TEXT, re.M | re.S)

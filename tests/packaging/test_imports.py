@@ -10,7 +10,7 @@ import pytest
 COVERS = ("pyproject.toml",)
 
 ROOT = Path(__file__).resolve().parents[2]
-CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "pyproject.toml")
+CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "tools/", "pyproject.toml")
 DOWN, PLUGINS, APART = "imports go down only", "plugins use only the API", "operations do not use each other"
 CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks

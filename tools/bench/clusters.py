@@ -10,8 +10,9 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.catalogue.choice import defaults, with_defaults
+from sloth.catalogue.choice import defaults
 from sloth.cluster.commands import PLAN
+from sloth.config.default_addons import with_defaults
 from tests.e2e.cluster import Bed, docker
 from tools.bench.measure import once
 

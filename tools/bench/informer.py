@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.kube.real import RealKube
-from tools.bench.kube import bench_python, kubeconfig
+from tools.bench.kube_clients import bench_python, kubeconfig
 
 OBJECTS, RATE, SECONDS, WARM, WARM_SERVER = 10_000, 1_000, 60, 5, 15
 WIDE = 8  # divides the number of objects

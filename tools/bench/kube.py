@@ -3,24 +3,19 @@ in turn."""
 
 from __future__ import annotations
 
-import base64
 import os
-import subprocess
 import sys
 import tempfile
-import venv
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import yaml
-
 from tests.kube.real import RealKube
 from tests.mirrored import newest
-from tools.bench import kube_apply
+from tools.bench import informer, kube_apply
+from tools.bench.kube_clients import bench_python, kubeconfig
 from tools.bench.measure import Figure, median, once
 
-PINNED = ("lightkube==1.0.1", "lightkube-models==1.37.0.8", "kubernetes==37.0.2", "kr8s==0.20.15")
 RUNS = 9
 # Each program lists what its arguments say (kind, namespaced or not) and prints how many there were: the same question for all.
 PROGRAMS = {
@@ -64,47 +59,6 @@ kind = sys.argv[1]
 print(sum(1 for _ in kr8s.get(kind, namespace=kr8s.ALL)))
 """,
 }
-
-
-def bench_home() -> Path:
-    """Where that environment is, or will be."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sloth" / "bench-kube-venv"
-
-
-def bench_python() -> str:
-    """The interpreter of an environment with the other clients; made when it is missing or differs from PINNED."""
-    home = bench_home()
-    stamp, python = home / "pinned", home / "bin" / "python"
-    wanted = "\n".join((*PINNED, sys.version))
-    if not stamp.is_file() or stamp.read_text() != wanted:
-        venv.create(home, with_pip=True, clear=True)
-        subprocess.run([python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *PINNED], check=True)
-        subprocess.run([python, "-m", "compileall", "-q", str(home / "lib")], check=False)
-        stamp.write_text(wanted)
-    return str(python)
-
-
-def kubeconfig(server: RealKube) -> str:
-    """For all of them; the official client and kr8s know no `tls-server-name`, and the certificate has 127.0.0.1 in it too."""
-    connection = server.connection
-    assert connection.token
-    document = {
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": "b",
-        "clusters": [
-            {
-                "name": "b",
-                "cluster": {
-                    "server": connection.server,
-                    "certificate-authority-data": base64.b64encode(connection.ca).decode(),
-                },
-            }
-        ],
-        "users": [{"name": "b", "user": {"token": connection.token.reveal()}}],
-        "contexts": [{"name": "b", "context": {"cluster": "b", "user": "b", "namespace": "default"}}],
-    }
-    return yaml.safe_dump(document)  # as kubeconfigs are, which costs those who read YAML with Python
 
 
 def pod(number: int) -> dict[str, object]:
@@ -207,8 +161,6 @@ def _many(server: RealKube, folder: Path, sloth: str, python: str, env: dict[str
 
 def _walk(server: RealKube, folder: Path, sloth: str, python: str, env: dict[str, str]) -> dict[str, dict[str, Figure]]:
     """A paged walk over 10,000 and over 100,000 custom objects of 1 kB, which are written straight into etcd."""
-    from tools.bench import informer
-
     informer._served(server)
     (folder / "walk.py").write_text(PROGRAMS["sloth"])
     command = [python, str(folder / "walk.py"), f"{informer.PLURAL}.{informer.GROUP}"]

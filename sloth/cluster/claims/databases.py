@@ -10,12 +10,13 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.applications.postgres import DATABASE, is_replicated, read_scripts
+from sloth.applications.postgres import is_replicated, read_scripts
 from sloth.applications.replicas import Replicas
 from sloth.applications.rollout import Problem, examine_pod, read_log
 from sloth.backup.formats import are_database_scripts_outdated
 from sloth.backup.wal.moment import parse_moment, write_moment
 from sloth.backup.wal.rewinds import with_rewinds
+from sloth.catalogue.render import DATABASE
 from sloth.cluster.claims.request import ClaimResult, Object
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
 from sloth.kube import Client

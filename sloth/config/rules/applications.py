@@ -23,10 +23,11 @@ from sloth.applications.domain import (
 )
 from sloth.applications.folders import is_shared, list_folders
 from sloth.applications.implied import get_cert_manager_values, is_site, needs_operator, with_site_addons
-from sloth.applications.postgres import MAJOR, render_database
+from sloth.applications.postgres import render_database
 from sloth.applications.texts import list_text_errors
 from sloth.catalogue.bundled import is_provided, running_components
 from sloth.catalogue.folder import APP, POSTGRES, addon_of
+from sloth.catalogue.render import MAJOR
 from sloth.catalogue.site_address import count_lasting_nodes
 from sloth.config.problem import Finding
 from sloth.config.rules.app_bucket import check_bucket

@@ -12,8 +12,9 @@ from sloth.analytics.snapshot import Pod, Snapshot, build_snapshot
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
 from sloth.applications.folders import list_folders
-from sloth.applications.postgres import CLUSTERS, DATABASE, is_primary, is_replicated
+from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
 from sloth.applications.streaming import find_idle_replicas
+from sloth.catalogue.render import DATABASE
 from sloth.kube.threads import together
 from sloth.kube.workloads.view import parts
 from sloth.model.spec import AddonSpec, ClusterSpec

@@ -9,8 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.journal import JOURNAL_LABEL
-from sloth.applications.postgres import DATABASE
-from sloth.catalogue.render import LABEL
+from sloth.catalogue.render import DATABASE, LABEL
 from sloth.health.observation import PART_KINDS
 from sloth.kube import ApiError, Resource
 from sloth.kube.threads import together

@@ -6,16 +6,15 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, TypeVar, Unpack, cast
 
-from sloth.micro.actions import Action
+from sloth.micro.actions import Action, ServiceLike
 from sloth.micro.client.calls import Method
 from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.streams import read_stream
 from sloth.micro.client.target import Target
 from sloth.micro.pending import PendingCall, watch_calls
-from sloth.micro.service import Service
 from sloth.micro.threads import is_blocking, is_in_thread, run_async
 
-S = TypeVar("S", bound=Service)
+S = TypeVar("S", bound=ServiceLike)
 
 
 def create_client(service: type[S], url: str | Sequence[str] = (), **options: Unpack[ClientOptions]) -> S:
@@ -34,7 +33,7 @@ def create_client(service: type[S], url: str | Sequence[str] = (), **options: Un
 
 
 @cache
-def _create_class(service: type[Service]) -> Any:
+def _create_class(service: type[ServiceLike]) -> Any:
     methods = {
         action.name: _create_method(action, blocks=is_blocking(getattr(service, action.name))) for action in service.actions()
     }

@@ -9,6 +9,7 @@ from functools import cache
 from typing import Any, cast
 
 from sloth.errors import ConfigError
+from sloth.micro.actions import ServiceLike
 from sloth.micro.client.memory import MemoryTransport
 from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.pool import Pool
@@ -18,7 +19,6 @@ from sloth.micro.per_loop import resources
 from sloth.micro.registries import Endpoint, open_registry, parse_endpoint
 from sloth.micro.registries.memory import MemoryRegistry
 from sloth.micro.router import Router
-from sloth.micro.service import Service
 from sloth.net.trust import create_private_tls_context
 
 _HERE = (Endpoint("memory"),)
@@ -27,7 +27,7 @@ _HERE = (Endpoint("memory"),)
 class Target:
     """Clients with the same target share one pool, so a client may be created for each call."""
 
-    def __init__(self, service: type[Service], urls: Sequence[str], options: ClientOptions) -> None:
+    def __init__(self, service: type[ServiceLike], urls: Sequence[str], options: ClientOptions) -> None:
         self.name = options.get("name") or service.service_name()
         self.router = _create_router(cast(Any, service))
         self._service, self._options, self._urls = service, options, tuple(urls)
@@ -80,5 +80,5 @@ def _load_tls() -> ssl.SSLContext | None:
 
 
 @cache
-def _create_router(service: type[Service]) -> Router:
+def _create_router(service: type[ServiceLike]) -> Router:
     return Router(service.actions())

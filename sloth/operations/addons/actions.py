@@ -13,7 +13,7 @@ from sloth.applications.implied import with_needed_names
 from sloth.applications.isolation import read_calls
 from sloth.applications.network_policy import is_own_policy, with_callers
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import Chosen, facts, with_defaults
+from sloth.catalogue.choice import Chosen, facts
 from sloth.catalogue.folder import TEMPLATES, UNVERSIONED, Addon, addon_of, catalogue, in_catalogue, read_template, with_template
 from sloth.catalogue.patches import patched
 from sloth.catalogue.reference import origin
@@ -21,6 +21,7 @@ from sloth.catalogue.removal import RemovalPreview
 from sloth.cluster.commands import COMPARE
 from sloth.cluster.consent import ask_once, list_addon_losses
 from sloth.cluster.volume_loss import Loss
+from sloth.config.default_addons import with_defaults
 from sloth.config.edit import Edit
 from sloth.config.load import Loaded, from_document
 from sloth.config.rules.managed import why_not

@@ -8,10 +8,10 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
-from sloth.catalogue.choice import with_defaults
 from sloth.catalogue.folder import CNI, addon_of, catalogue, in_catalogue, with_template
 from sloth.cluster.change.spec_edit import write_edit
 from sloth.cluster.spec_file import write_back
+from sloth.config.default_addons import with_defaults
 from sloth.config.edit import Edit
 from sloth.config.edit_addons import Values, disable_addon, enable_addons
 from sloth.config.load import Loaded

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.applications.postgres import DATABASE
 from sloth.catalogue.ingress import find_address_node
+from sloth.catalogue.render import DATABASE
 from sloth.contracts.distribution import Distribution
 from sloth.model.autoscaling import KEPT, SCALE_DOWN_DISABLED
 from sloth.model.cluster import Cluster

@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth import registry
 from sloth.artifacts.fetch import Http, Refused, tls_context
-from sloth.catalogue.choice import with_defaults
+from sloth.config.default_addons import with_defaults
 from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError

@@ -7,7 +7,7 @@ from typing import Any
 
 from sloth.applications.app import PART_OF, select_pods
 from sloth.applications.network_policy import ALLOW_WITH
-from sloth.applications.postgres import DATABASE
+from sloth.catalogue.render import DATABASE
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.security.finding import NotChecked, ScanFinding
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from shlex import join
 
 from sloth.applications.pods import get_container
-from sloth.applications.postgres import CONTAINER, MAJOR, choose_image
-from sloth.catalogue.render import LABEL
+from sloth.applications.postgres import CONTAINER, choose_image
+from sloth.catalogue.render import LABEL, MAJOR
 from sloth.cluster.claims.new_claim import find_claim
 from sloth.cluster.claims.request import ClaimResult
 from sloth.hints import for_shell, with_options

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.applications.app import COMPONENT, select_pods
 from sloth.applications.going_back import read_database
-from sloth.applications.postgres import DATABASE
+from sloth.catalogue.render import DATABASE
 from sloth.errors import KubernetesError
 from sloth.fleet.plans.app_parts import find_app_part
 from sloth.kube import AsyncClient

@@ -16,9 +16,9 @@ from sloth.applications.garage import GarageBucket, list_bucket_notes, render_eg
 from sloth.applications.pods import find_web, get_container
 from sloth.artifacts.build_from_source.conda import fetch_program
 from sloth.artifacts.store import Store
-from sloth.catalogue.choice import with_defaults
 from sloth.catalogue.folder import addon
 from sloth.catalogue.garage import with_rpc_secret
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.spec import AddonSpec

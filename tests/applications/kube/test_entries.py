@@ -8,10 +8,11 @@ from typer.testing import CliRunner
 
 from sloth.applications.app import render_entry
 from sloth.applications.build import Build
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.notices import addon_warnings
 from sloth.catalogue.render import KEEP, render, scope_of
 from sloth.cli.main import app as command_line
+from sloth.config.default_addons import with_defaults
 from sloth.config.edit_addons import disable_addon, enable_addons
 from sloth.config.load import load
 from sloth.errors import SlothError

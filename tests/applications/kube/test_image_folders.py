@@ -43,7 +43,7 @@ def storage(app):
 
 @pytest.fixture
 def busybox(app, monkeypatch):
-    monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "busybox:1")
+    monkeypatch.setattr("sloth.catalogue.choice._find_wait_image", lambda *_: "busybox:1")
 
 
 def read_mounts(app):

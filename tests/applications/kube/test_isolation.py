@@ -10,15 +10,16 @@ import pytest
 from sloth.applications.app import render_entry
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
-from sloth.applications.implied import find_wait
+from sloth.applications.isolation import find_wait
 from sloth.applications.namespace_level import plan_level
 from sloth.applications.service_wait import CONTAINER, SCRIPT
 from sloth.artifacts.entries import dump as entries_text
 from sloth.artifacts.entries import entry as lock_entry
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.notices import addon_warnings
 from sloth.cli.app.one_off import _render_job
 from sloth.cluster.plan_action import show_plan
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import SlothError
 from sloth.kube import Client
@@ -110,7 +111,7 @@ def test_a_rollback_keeps_the_present_policies(app):
 
 def test_the_wait_restarts_nothing_and_survives_a_deploy(app, monkeypatch):
     before, migrations = app.read(), len(app.runner.ran["served"])
-    monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: BUSYBOX.ref)
+    monkeypatch.setattr("sloth.catalogue.choice._find_wait_image", lambda *_: BUSYBOX.ref)
     app.deploy()
     assert [key for key, spec in app.read().items() if spec != before[key]] == [("cronjobs", f"{app.name}-cleanup")]
     assert len(app.runner.ran["served"]) == migrations
@@ -243,14 +244,15 @@ def test_every_application_brings_busybox_and_every_command_chooses_the_same_one
     ]
     for isolates in (True, False):
         spec = read(*entries, isolateApplications=isolates, kubernetes={"distribution": "k3s"})
-        assert [need.name for each in chosen(spec, "1.37") if each.name == "shop" for need in each.needs()] == ["busybox"]
+        (shop,) = [each for each in chosen(spec, "1.37") if each.name == "shop"]
+        assert [need.name for need in shop.needs()] == ["busybox"]
         bare = Cluster(spec=spec, record=Record(cluster="a"), plan=Plan(leases=()))
         pinned = Record(cluster="a", pins=entries_text([lock_entry(BUSYBOX)]))
         placeholder = replace(BUSYBOX, sha256="", ref="docker.io/library/busybox:1.37.0")
         for artifacts in ((BUSYBOX,), (placeholder,), ()):
-            cluster = replace(bare, delivery=Delivery(artifacts=artifacts), record=pinned)
-            assert find_wait(spec.addons[3], cluster) == ServiceWait(BUSYBOX.ref, ("cache:6379", "shop-db:5432"))
-        assert find_wait(spec.addons[3], bare)
+            placed = shop.at(replace(bare, delivery=Delivery(artifacts=artifacts), record=pinned))
+            assert find_wait(placed.neighbours, placed.wait_image) == ServiceWait(BUSYBOX.ref, ("cache:6379", "shop-db:5432"))
+        assert shop.at(bare).wait_image
 
 
 def test_the_script_waits_for_a_late_service_and_gives_up_on_a_dead_one():

@@ -8,8 +8,9 @@ import pytest
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
 from sloth.applications.going_back import with_present_replicas
-from sloth.applications.postgres import CLUSTERS, DATABASE, REPLICATED_OWNER, create_password, find_server, render_database
+from sloth.applications.postgres import CLUSTERS, REPLICATED_OWNER, create_password, find_server, render_database
 from sloth.applications.replicas import Replicas
+from sloth.catalogue.render import DATABASE
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.copies import COPY_OF

@@ -8,8 +8,9 @@ import subprocess
 
 import pytest
 
-from sloth.applications.postgres import DATABASE, MAJOR, render_database
+from sloth.applications.postgres import render_database
 from sloth.backup.scripts import RUN, fill
+from sloth.catalogue.render import DATABASE, MAJOR
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_wal import count_backups, database, refuse, restore, stack, unstarted  # noqa: F401
 from tests.kube.workloads.conftest import eventually

@@ -7,8 +7,9 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.disclosure import stored_secrets
+from sloth.config.default_addons import with_defaults
 from sloth.kube import Client
 from sloth.kube.wire import Request, ok
 from sloth.model.artifact import Delivery

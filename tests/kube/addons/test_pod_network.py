@@ -7,8 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.render import filled
+from sloth.config.default_addons import with_defaults
 from sloth.errors import ConfigError, KubernetesError
 from sloth.k3s_family.state import ready_condition
 from sloth.model.facts import Facts

@@ -9,8 +9,9 @@ import pytest
 from sloth.backup.coverage import SCRATCH
 from sloth.backup.selection import write_regex
 from sloth.catalogue import snapshot_job
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.snapshot_job import CLASS, LABEL, RefusedError, run_once
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import from_document
 from tests.kube.addons.contract import delivery
 from tests.managed.services.samples import ZONES, document

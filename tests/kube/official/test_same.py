@@ -19,7 +19,7 @@ from tests.kube.official import ours
 from tests.kube.test_contract import CRD, wait_for
 from tests.kube.workloads.conftest import make_node, node
 from tests.kube.workloads.kubelet import Kubelet
-from tools.bench.kube import bench_python
+from tools.bench.kube_clients import bench_python
 
 PROGRAM = Path(__file__).with_name("theirs.py")
 NAMES = [name for name, _ in ours.corpus(None, None, "s")]

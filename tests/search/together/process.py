@@ -160,9 +160,9 @@ def _install(line):
     for target, value in {
         "sloth.registry.distribution": lambda _name: distribution,
         "sloth.catalogue.choice.catalogue": list,  # the default addons have images
-        "sloth.applications.implied._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
+        "sloth.catalogue.choice._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
         "sloth.catalogue.choice.Chosen.needs": lambda addon, needs=Chosen.needs: [] if addon.spec.use else needs(addon),
-        "sloth.catalogue.choice.scales_on_nodes": lambda _: False,
+        "sloth.config.default_addons.scales_on_nodes": lambda _: False,
         "sloth.clouds.public_address.ask": lambda *_: "203.0.113.9/32",
         "sloth.cluster.bill.query_prices": lambda *_: PriceList(),
         "sloth.cluster.claims.databases._accepts_connections": lambda *_: True,

@@ -6,9 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.artifacts import newest_release
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import addon, catalogue
 from sloth.catalogue.notices import addon_warnings
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.versions import RUNTIMES, minor_text

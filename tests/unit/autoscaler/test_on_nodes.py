@@ -9,9 +9,9 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from sloth.catalogue import choice
 from sloth.clouds import public_address
 from sloth.clouds.access import with_node_sources
+from sloth.config import default_addons
 from sloth.config.load import from_document
 from sloth.contracts import secret_ref
 from sloth.errors import ConfigError, StateError
@@ -56,7 +56,7 @@ TOKEN = "the control-plane nodes get your token or key of hcloud"
 
 @pytest.fixture
 def cloud(clouds, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(choice, "scales_on_nodes", lambda _: False)  # toys run no addon
+    monkeypatch.setattr(default_addons, "scales_on_nodes", lambda _: False)  # toys run no addon
     monkeypatch.setattr(secret_ref, "_supplied", [])
     monkeypatch.setattr(public_address, "ask", lambda _: "203.0.113.9/32")
     monkeypatch.setattr("sloth.cluster.bill.query_prices", lambda *_: PriceList())

@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from sloth.catalogue.choice import with_defaults
 from sloth.catalogue.notices import addon_warnings
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.model.autoscaling import scales_on_nodes

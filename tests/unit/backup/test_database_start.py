@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.postgres import DATABASE
+from sloth.catalogue.render import DATABASE
 from sloth.cluster.claims import databases
 from sloth.cluster.claims.request import ClaimResult
 

@@ -163,7 +163,7 @@ class World:
         monkeypatch.setattr(choice, "catalogue", list)  # no addon is on by default: they have images
         needs = choice.Chosen.needs  # toys run no pod, so an isolated application brings no BusyBox
         monkeypatch.setattr(choice.Chosen, "needs", lambda addon: [] if addon.spec.use else needs(addon))
-        monkeypatch.setattr("sloth.applications.implied._find_wait_image", lambda *_: "")
+        monkeypatch.setattr("sloth.catalogue.choice._find_wait_image", lambda *_: "")
         monkeypatch.setattr("sloth.runtime.context.require_clouds", lambda _: None)  # toys also stand in for clouds
         monkeypatch.setattr("sloth.runtime.context.make_installer", lambda _: None)  # toys run no Python
         monkeypatch.setattr(ssh, "SshTransport", lambda: self)

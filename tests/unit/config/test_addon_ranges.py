@@ -6,9 +6,10 @@ import pytest
 import yaml
 
 from sloth.catalogue import folder
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import addon, catalogue
 from sloth.catalogue.notices import addon_warnings
+from sloth.config.default_addons import with_defaults
 from sloth.config.templates import first_spec, templates
 from sloth.errors import ConfigError
 from sloth.model.record import Record

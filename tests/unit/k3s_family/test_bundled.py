@@ -10,11 +10,12 @@ import yaml
 from sloth import registry
 from sloth.artifacts.layout import Variant
 from sloth.catalogue.bundled import bundled_settings, closed_facts, running_components
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
 from sloth.catalogue.folder import CNI, addon, catalogue
 from sloth.catalogue.notices import addon_warnings
 from sloth.catalogue.storage_classes import list_unserved_claims
 from sloth.cluster.commands import PLAN, UP
+from sloth.config.default_addons import with_defaults
 from sloth.config.first_addons import without_bundled_ingress
 from sloth.config.load import from_document, load
 from sloth.config.templates import first_spec, with_distribution

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from sloth.catalogue.choice import with_defaults
 from sloth.catalogue.notices import addon_warnings
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 
 COVERS = ("sloth/catalogue/ingress.py",)

@@ -8,7 +8,8 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, with_defaults
+from sloth.catalogue.choice import chosen
+from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError, StepError
 from sloth.model.artifact import Artifact, Delivery

@@ -8,6 +8,8 @@ from typing import Any
 
 from sloth.applications import postgres
 from sloth.applications.application import DATABASE_URL
+from sloth.catalogue.guard import refuse_other_major
+from sloth.catalogue.render import DATABASE
 from sloth.catalogue.source import with_changes
 from sloth.errors import ConfigError, KubernetesError, SlothError
 from sloth.kube.applying.plan import Change
@@ -67,7 +69,7 @@ def plan_database(release: Release, target: Target, home: Home) -> list[dict[str
     _warn_of_own_url(release, target, home)
     is_new = postgres.lacks_password(home.database, home.namespace, target.client)
     if objects := create_database(release, home):
-        postgres.refuse_other_major(objects, target.client, is_project=True)
+        refuse_other_major(objects, target.client, is_project=True)
         _require_storage(target, home, _find_claim(objects))
     elif is_new:
         summary = f"the namespace {home.namespace} has no database {home.database}: nothing was changed"
@@ -142,4 +144,4 @@ def _find_claim(objects: Sequence[Object]) -> Object:
 
 
 def _is_part(item: Object) -> bool:
-    return postgres.DATABASE in item["metadata"].get("labels", {})
+    return DATABASE in item["metadata"].get("labels", {})

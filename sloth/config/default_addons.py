@@ -1,0 +1,49 @@
+"""Completes `spec.addons` with the default addons, the addons that applications need, and the installed versions."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from sloth.catalogue.choice import defaults
+from sloth.catalogue.folder import addon, addon_of
+from sloth.catalogue.snapshots import SNAPSHOTS, supports_snapshots
+from sloth.model.autoscaling import AUTOSCALER, scales_on_nodes
+from sloth.model.record import Record
+from sloth.model.spec import AddonSpec, ClusterSpec
+
+
+def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str, str] | None = None) -> ClusterSpec:
+    """The spec with the addons that are on by default and that it neither names nor replaces, and with installed versions.
+
+    A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
+    nothing in it by itself, except its backups. `pinned`: versions of sloth.lock, for addons that are not installed yet.
+    """
+    if any(addon_spec.use for addon_spec in spec.addons):
+        from sloth.applications.implied import with_deployed_images, with_site_addons  # slow to import
+
+        spec = with_deployed_images(with_site_addons(spec), record)
+    named = {addon_spec.name for addon_spec in spec.addons}
+    served = {capability for addon_spec in spec.addons if addon_spec.enabled for capability in addon_of(addon_spec).provides}
+    names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
+    if spec.network.cni != "mesh":
+        served.add("network-policy")  # the task of that network
+    more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(addon(name).provides)]
+    if spec.network.cni not in ("mesh", "none", *named):
+        more.append(AddonSpec(name=spec.network.cni))
+    if scales_on_nodes(spec) and AUTOSCALER not in named:
+        more.append(AddonSpec(name=AUTOSCALER))
+    # An installed schedule stays in the spec with `schedule: never`, so that `up` suspends it.
+    needs_snapshots = not spec.backup.is_off or (record and SNAPSHOTS in record.addons)
+    if supports_snapshots(spec) and needs_snapshots and SNAPSHOTS not in named:
+        more.append(AddonSpec(name=SNAPSHOTS))
+    have = {**(pinned or {}), **(record.addons if record else {})}
+    more = [replace(addon_spec, is_implied=True) for addon_spec in more]
+    return replace(spec, addons=tuple(_kept(addon_spec, have.get(addon_spec.name, "")) for addon_spec in (*spec.addons, *more)))
+
+
+def _kept(addon_spec: AddonSpec, installed: str) -> AddonSpec:
+    """With the installed version, unless the spec says one. That of an external addon is in the spec only."""
+    if addon_spec.external or addon_spec.version or not installed:
+        return addon_spec
+    return replace(addon_spec, version=installed, version_is_kept=True)
