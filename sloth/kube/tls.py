@@ -1,4 +1,4 @@
-"""The TLS side of a connection. Private keys are never written to a disk."""
+"""Builds the TLS context of a connection. On Linux, private keys are never written to a disk."""
 
 from __future__ import annotations
 

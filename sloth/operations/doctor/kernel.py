@@ -23,7 +23,9 @@ def tun(context: Context) -> Finding:
 
 def wireguard(context: Context) -> Finding:
     """Check WireGuard: the kernel module is faster, wireguard-go is the fallback."""
-    inside = context.path("sys/module/wireguard").is_dir() or context.ask("modinfo", "wireguard")[0] == 0
+    inside = (
+        context.path("sys/module/wireguard").is_dir() or context.ask(context.which("modinfo") or "modinfo", "wireguard")[0] == 0
+    )
     ok = inside or context.path("dev/net/tun").exists()
     how = "kernel module" if inside else "wireguard-go, over /dev/net/tun" if ok else "neither kernel module nor tun device"
     return Finding(
