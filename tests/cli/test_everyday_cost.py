@@ -73,10 +73,14 @@ def count_show(monkeypatch):
             sizes.append(len(data := self.file.read(size)))
             return data
 
+    def open_counted(path, *modes, **options):
+        file = open_file(path, *modes, **options)
+        return Counting(file) if path.suffix == ".jsonl" else file
+
     def count(folder):
         sizes.clear()
         with monkeypatch.context() as patch:
-            patch.setattr(Path, "open", lambda path, *modes: Counting(open_file(path, *modes)))
+            patch.setattr(Path, "open", open_counted)
             calls = show_entries(Options(state_dir=folder), Wanted()).data["calls"]
         assert (len(calls), calls[-1]["name"]) == (50, "app deploy")
         return sum(sizes)
