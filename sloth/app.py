@@ -1,4 +1,4 @@
-"""`load` and `state_of`, for programs that import them from here: they are in `sloth.runtime.spec`."""
+"""Re-exports `load` and `state_of` from `sloth.runtime.spec`, for programs that import them from this module."""
 
 from sloth.runtime.spec import load, state_of
 

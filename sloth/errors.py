@@ -48,7 +48,7 @@ class SlothError(Exception):
         self.hint = mask(hint)
 
     def with_waiver(self, waiver: Waiver) -> Self:
-        """Mark a refusal after which a person may start the command again with a flag."""
+        """Mark this error as a refusal that the user can override by running the command again with a flag."""
         self.waiver = waiver
         return self
 
@@ -64,7 +64,10 @@ class SlothError(Exception):
         }
 
     def as_data(self) -> dict[str, object] | None:
-        """Return what else it tells programs, for `data`. The envelope's schema allows no further key in an error."""
+        """Return additional machine-readable details for the `data` key, or None.
+
+        The envelope's schema allows no further key inside an error.
+        """
         return None
 
 
@@ -81,7 +84,7 @@ class NotWorking(SlothError):
 
     @classmethod
     def from_error(cls, error: SlothError) -> Self:
-        """Return another error's code and texts with this exit code."""
+        """Build a NotWorking error, with its own exit code, from the code and texts of `error`."""
         return cls(error.code, error.summary, detail=error.detail, where=error.where, hint=error.hint)
 
 
@@ -130,11 +133,11 @@ class StepError(SlothError):
 
 
 class TooSlow(StepError):
-    """A step on a node failed. Its time limit passed on a starved machine: nothing says that anything is broken."""
+    """A step on a node failed. The step timed out on an overloaded machine, so nothing is known to be broken."""
 
 
 class HostTakenError(StepError):
-    """A step on a node failed. Its host is another node."""
+    """A step on a node failed. The node's host is already in use as another node."""
 
     own_node = ""  # its name, if it is of this cluster
 
@@ -152,7 +155,7 @@ class StateError(SlothError):
 
 
 class CaughtUp(StateError):
-    """The state cannot be used or is locked. It was outdated and is now current, so the command must start again."""
+    """The state cannot be used or is locked. The local state was outdated and is now current, so the command must start again."""
 
 
 class Interrupted(SlothError):
@@ -193,7 +196,7 @@ _SILENCE = (
 
 
 def is_silence(error: object) -> bool:
-    """Return whether an error means only that its node does not answer."""
+    """Return whether an error means only that the node is unreachable."""
     return isinstance(error, SlothError) and error.code in _SILENCE
 
 
@@ -206,7 +209,10 @@ def is_lack_of_access(error: BaseException) -> bool:
 
 
 def raise_all(title: str, errors: Sequence[BaseException]) -> None:
-    """Raise a single error as itself, several as ManyErrors. Other exceptions come first. Does nothing for an empty list."""
+    """Raise a single error unchanged, or several errors as ManyErrors. An exception that is not a sloth error takes precedence.
+
+    Does nothing for an empty list.
+    """
     foreign = [error for error in errors if not isinstance(error, (SlothError, ManyErrors))]
     if foreign:
         raise foreign[0]
@@ -217,7 +223,7 @@ def raise_all(title: str, errors: Sequence[BaseException]) -> None:
 
 
 def flat(errors: Sequence[BaseException]) -> list[SlothError]:
-    """The SlothErrors among these, including those in groups."""
+    """Return the SlothErrors in `errors`, including those nested in ManyErrors groups."""
     found: list[SlothError] = []
     for error in errors:
         if isinstance(error, ManyErrors):

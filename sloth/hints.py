@@ -50,7 +50,7 @@ def advises_up(hint: str) -> bool:
 
 
 def replace_up(hint: str, command: str) -> str:
-    """Put the command in the place of each `sloth up` without options."""
+    """Replace each `sloth up` without options in the hint by `command`."""
     return _PLAIN_UP.sub(lambda _: command, hint)
 
 
@@ -63,12 +63,12 @@ def advise_first_spec(otherwise: str, then: str = "") -> str:
 
 
 def advise_renewal(*, is_rotating_authorities: bool) -> str:
-    """Return the command that gives the record a client certificate which the API server accepts."""
+    """Return the command that gives the state a client certificate which the API server accepts."""
     return "sloth certs rotate --ca" if is_rotating_authorities else "sloth certs rotate"
 
 
 def continue_command(options: Options) -> str:
-    """The command as it was typed, if that continues an interrupted run; else ""."""
+    """Return the command as it was typed if repeating it resumes an interrupted run, and otherwise ""."""
     if not _is_repeatable(options.command):
         return ""
     words, rest = _drop_option(options.command, *flags.OUTPUT_FORMAT)
@@ -76,7 +76,7 @@ def continue_command(options: Options) -> str:
 
 
 def _is_repeatable(command: tuple[str, ...]) -> bool:
-    """Whether the same command continues a run. `up` may have applied a saved plan, which its first change outdates."""
+    """Return whether repeating a command resumes it. `up` may have applied a saved plan, which its first change outdates."""
     if command[:1] != ("up",):
         return bool(command)
     if any(word.startswith(("--replace", "--remove-first")) for word in command):  # a saved plan takes neither
@@ -86,20 +86,20 @@ def _is_repeatable(command: tuple[str, ...]) -> bool:
 
 
 def _with_factor(command: tuple[str, ...], factor: str) -> str:
-    """The command with this factor in place of its own."""
+    """Return the command line with its timeout factor set to `factor`."""
     words, rest = _drop_option(command, limits.OPTION)
     return shlex.join(["sloth", *words, limits.OPTION, factor, *rest])
 
 
 def _drop_option(command: tuple[str, ...], *names: str) -> tuple[list[str], tuple[str, ...]]:
-    """Return the words without that option and its value, and those from `--` on, which are the user's."""
+    """Return the arguments without the options `names` and their values, and separately the user's arguments from `--` on."""
     end = command.index("--") if "--" in command else len(command)
     pairs = zip(("", *command), command[:end], strict=False)
     return [word for before, word in pairs if before not in names and word.partition("=")[0] not in names], command[end:]
 
 
 def with_next(text: str, options: Options) -> str:
-    """The text of an outcome, with the same options in the lines that say what to type next, as they can be typed."""
+    """Add the current options to the `next:` lines of an outcome's text, so that their commands can be typed as shown."""
     lines = text.split("\n")
     return "\n".join(
         f"next: {for_shell(with_options(line[6:], options))}" if line.startswith("next: ") else line for line in lines
@@ -107,13 +107,13 @@ def with_next(text: str, options: Options) -> str:
 
 
 def for_shell(hint: str) -> str:
-    """The hint for people: `.venv/bin/sloth up` where the shell does not find `sloth`. Programs get it without the path."""
+    """Use sloth's path in a hint, as in `.venv/bin/sloth up`, if the shell would not find `sloth`. Programs get no path."""
     return f"{_program(sys.argv[0])}{hint[5:]}" if hint.startswith("sloth ") else hint
 
 
 @cache
 def _program(called: str) -> str:
-    """`sloth`, or the path that this program was called by if `sloth` alone would start nothing, or another one."""
+    """Return `sloth`, or the path by which this program was called if plain `sloth` would start nothing or another program."""
     from shutil import which
 
     if os.path.basename(called) != "sloth" or not os.path.exists(called):  # imported by another program
@@ -126,7 +126,7 @@ def _program(called: str) -> str:
 
 
 def _missing_options(options: Options, hint: str) -> Iterator[str]:
-    """The options as typed, except those that the hint has. Environment variables still apply to the next command."""
+    """Yield the typed options that the hint lacks. Values from environment variables are omitted, because they still apply."""
     own = hint.partition(" -- ")[0] + " "
     selection = [
         *(("-f", str(path), "") for path in options.files),
@@ -144,7 +144,7 @@ def _missing_options(options: Options, hint: str) -> Iterator[str]:
 
 
 def with_cluster(hint: str, cluster: str) -> str:
-    """`kubectl get pods` for exactly this cluster, because kubectl's current context may be another one."""
+    """Turn a kubectl hint into `sloth kube --cluster CLUSTER`, because kubectl's current context may be another cluster."""
     command = re.sub(r"\Akubectl ", "sloth kube ", hint)
     if not command.startswith("sloth kube ") or _NAMED.search(f"{command} "):
         return command
@@ -152,5 +152,5 @@ def with_cluster(hint: str, cluster: str) -> str:
 
 
 def on_node(hint: str, node: str) -> str:
-    """The local command for one that runs on a node."""
+    """Wrap a hint in `sloth ssh NODE --` if its command runs on a node."""
     return f"sloth ssh {node} -- {hint}" if _THERE.match(hint) else hint

@@ -1,4 +1,4 @@
-"""Hints that add to this installation of sloth, or renew it.
+"""Builds the hints for installing extras into this installation of sloth, or for upgrading it.
 
 None installs sloth by its name: the name is not published, so an index would serve whoever registers it first.
 """
@@ -18,7 +18,7 @@ PACKAGE = "sloth-kubernetes"
 
 
 def extra_hint(extra: str) -> str:
-    """The command that installs the libraries of an extra where this sloth finds them."""
+    """Return the command that installs an extra's libraries into the environment of this sloth."""
     libraries = list_libraries(extra)
     if not libraries:  # a plugin's own extra, or sloth runs from a folder
         return f"install the libraries of the extra `{extra}` for {sys.executable}"
@@ -31,7 +31,7 @@ def extra_hint(extra: str) -> str:
 
 
 def find_install_command(extra: str) -> str:
-    """Return the command of `extra_hint` if this user can run it without sudo, and it changes only sloth's own environment."""
+    """Return the command that installs an extra, if it needs no sudo and changes only sloth's own environment; otherwise ""."""
     from shutil import which
 
     place = Path(sys.prefix)
@@ -49,7 +49,7 @@ def list_absent_libraries(extra: str) -> list[str]:
 
 
 def upgrade_hint() -> str:
-    """Where a newer sloth comes from: the origin that pip or uv has noted (PEP 610), if any."""
+    """Return the hint for installing a newer sloth, with the origin that pip or uv has recorded (PEP 610), if any."""
     from importlib import metadata
 
     origin = ""
@@ -71,7 +71,7 @@ def list_libraries(extra: str) -> list[str]:
 
 
 def _installer(place: Path) -> str:
-    """The start of a command that adds packages to that environment; "" if there is none."""
+    """Return the start of a command that adds packages to the given Python environment; "" if there is none."""
     from shutil import which
 
     if (place / "pipx_metadata.json").is_file():

@@ -1,4 +1,4 @@
-"""The connection to a cluster that sloth made, for programs: `connection(Options(cluster="shop"), via_ssh=True)`."""
+"""Connects programs to a cluster that sloth created: `connection(Options(cluster="shop"), via_ssh=True)`."""
 
 from sloth.runtime.api_access import connection
 

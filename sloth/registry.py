@@ -93,17 +93,17 @@ def _load(kind: Kind, name: str) -> Any:
 
 
 def provider(name: str) -> Provider:
-    """Load a provider. Raises UsageError that names the known ones."""
+    """Load a provider plugin. Raises UsageError, listing the known providers, if the name is unknown."""
     return cast("Provider", _load("providers", name))
 
 
 def distribution(name: str) -> Distribution:
-    """Load a distribution. Raises UsageError that names the known ones."""
+    """Load a distribution plugin. Raises UsageError, listing the known distributions, if the name is unknown."""
     return cast("Distribution", _load("distributions", name))
 
 
 def managed(name: str) -> Managed | None:
-    """The distribution if it is a managed service; None for others, and for unknown names."""
+    """Return the distribution if it is a managed service, or None for other distributions and unknown names."""
     from sloth.contracts.managed import Managed  # slow to import
 
     found = distribution(name) if name in names("distributions") else None
@@ -111,7 +111,7 @@ def managed(name: str) -> Managed | None:
 
 
 def agent(name: str) -> Any:
-    """Load the class of a package's agent. Raises UsageError that names the known ones."""
+    """Load the agent class that a package provides. Raises UsageError, listing the known agents, if the name is unknown."""
     return _load("agents", name)
 
 

@@ -19,12 +19,15 @@ KINDS = {
 
 
 def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
-    """The program asks only for an existing subnet."""
+    """Reject a cloud lookup during an export. The program looks up only an existing subnet. Always raises ConfigError."""
     text = "the export cannot look up an existing subnet"
     raise ConfigError("export/incomplete", text, where="spec.providers.azure.existing", hint="export without `existing`")
 
 
 def convert(plan: ManagedPlan, region: str, resource: Declared) -> Iterator[Declared]:
-    """All properties have the same names. The provider refuses any other count for a pool `system` that scales."""
+    """Convert a resource for Crossplane, where the properties have the same names.
+
+    The node count of an autoscaled `system` pool is pinned, because the provider rejects any other count.
+    """
     scales = resource.properties.get("defaultNodePool", {}).get("autoScalingEnabled")
     yield replace(resource, pinned=(*resource.pinned, "defaultNodePool.nodeCount")) if scales else resource

@@ -1,4 +1,4 @@
-"""`spec.maintenance` as AKS's upgrade channels and planned maintenance. The limits are those that the plugin's SDK documents."""
+"""Maps `spec.maintenance` to AKS's upgrade channels and planned maintenance, within the limits that the Pulumi SDK documents."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _WEEKDAYS = ("Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "
 
 
 def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
-    """Name what AKS cannot follow."""
+    """Yield an error for each maintenance setting that AKS does not support."""
     if problems := window_problems(maintenance, "AKS"):
         yield from problems
         return
@@ -25,7 +25,7 @@ def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
 
 
 def describe_updates(plan: ManagedPlan) -> dict[str, Any]:
-    """Return the cluster's properties. Without any, AKS installs new images of nodes, but no patch of Kubernetes."""
+    """Return the cluster's properties for automatic updates. By default, AKS installs node images but no Kubernetes patches."""
     maintenance = plan.maintenance
     if maintenance is None:
         return {"automatic_upgrade_channel": "patch"} if plan.maintains_itself else {}

@@ -1,4 +1,4 @@
-"""Checks that an existing subnet's security group keeps neighbours from the nodes, and lets the cluster reach itself.
+"""Checks that an existing subnet's security group blocks other hosts in the network but allows the cluster's own traffic.
 
 AKS's own group on the nodes admits the whole virtual network and must not be edited, and the subnet is not sloth's to change.
 """
@@ -17,7 +17,7 @@ _NO_NEIGHBOURS = {"azureloadbalancer", "internet"}  # nodes have no public addre
 
 
 def find_openings(rules: Sequence[Any], subnet: Sequence[str], allowed: Sequence[str]) -> Iterator[str]:
-    """Describe how sources outside `allowed` get to the nodes' own ports, up to the rule that denies the rest."""
+    """Describe how sources outside `allowed` can reach SSH, kubelets or NodePorts. Stops at the first deny-all rule."""
     for rule in _inbound(rules):
         if rule.access.lower() == "deny":
             if _denies_all(rule, subnet):
@@ -63,7 +63,7 @@ def _has_closed_port(rule: Any) -> bool:
 
 
 def _is_trusted(rule: Any, allowed: Sequence[str]) -> bool:
-    """Whether all sources are allowed. A rule for application security groups has none that could be checked."""
+    """Return whether all sources of the rule are allowed. A rule for application security groups has no source to check."""
     sources = _sources(rule)
     return bool(sources) and all(_is_within(source, allowed) for source in sources - _NO_NEIGHBOURS)
 

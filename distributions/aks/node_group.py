@@ -1,4 +1,4 @@
-"""Tells what AKS made for itself in the node resource group from what others have put there."""
+"""Distinguishes the resources that AKS created in the node resource group from the resources that others added."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _ADDONS = "aciconnectorlinux|azurekeyvaultsecretsprovider|azurepolicy|ingressapp
 
 
 def is_made_by_aks(cluster: str, kind: str, name: str, tags: Mapping[str, str]) -> bool:
-    """Whether a resource of this type is a part of the cluster. No such part holds data.
+    """Return whether AKS created the resource as a part of the cluster. No such resource holds data.
 
     AKS copies the cluster's tags to its parts (azure-aks-docs, use-tags.md). They alone prove nothing: the group has them too,
     and a policy may hand them down to all that is in it.

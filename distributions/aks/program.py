@@ -24,7 +24,7 @@ _TIMEOUTS = pulumi.CustomTimeouts(update=f"{PLUGIN.patience:.0f}s")
 
 
 def declare(cloud: Cloud, plan: ManagedPlan) -> None:
-    """Resource group, the cluster with its pool `system`, and the other pools."""
+    """Declare the resource group, the cluster with its `system` pool, and the other pools."""
     tags = cloud.labels(plan)
     place = {"location": cloud.region(plan.location), "tags": tags}
     group = core.ResourceGroup(**plan.called("group"), **place)
@@ -71,7 +71,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
 
 
 def _mark_cluster(plan: ManagedPlan, cluster: pulumi.Resource) -> None:
-    """Keep changes of what the spec does not choose."""
+    """Declare which cluster properties sloth owns, so that outside changes to settings that the spec omits are kept."""
     chosen = (set(plan.settings) - {"support"}) | plan.written  # only `support` has a default in the spec
     if plan.settings.get("support") == "extended":
         chosen |= {"support", "tier"}
@@ -93,7 +93,7 @@ def _identity(plan: ManagedPlan) -> dict[str, Any]:
 
 
 def _network(plan: ManagedPlan) -> dict[str, str]:
-    """An overlay with Cilium: pods take no addresses of the nodes' network."""
+    """Return the network profile: an overlay with Cilium, so that pods use no addresses of the nodes' network."""
     return {
         "network_plugin": "azure",
         "network_plugin_mode": "overlay",

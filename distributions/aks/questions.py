@@ -1,4 +1,4 @@
-"""Queries Azure for an AKS cluster and for the versions on offer."""
+"""Queries Azure for an AKS cluster and for the available Kubernetes versions."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ _GROUP = "azure:core/resourceGroup:ResourceGroup"
 
 
 class _Azure(Protocol):
-    """What the provider `azure` has beyond other clouds."""
+    """The methods that the `azure` provider has in addition to the methods of every cloud."""
 
     def unseen_in(self, group: str, parent: str) -> list[Found]: ...
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
-    """List the resource group, the cluster in it, and all else that would be deleted with either."""
+    """List the resource group, the cluster, and every other resource that would be deleted with the group or the cluster."""
     name = f"{spec.name}-group"
     group = one(_ABSENT, core.get_resource_group, name=name)
     if group is None:
@@ -59,7 +59,7 @@ def _owner(item: Any, cluster: str) -> str:
 
 
 def _contents(group: str) -> list[Any] | None:
-    """List a resource group; None if the role does not allow it, which only `down` must mind."""
+    """List the resources in a group. Returns None if the role lacks the permission, which matters only for `down`."""
 
     def ask() -> list[Any]:
         answer = one(_ABSENT, core.get_resources, resource_group_name=group)  # a failed cluster may have no node group
@@ -70,7 +70,7 @@ def _contents(group: str) -> list[Any] | None:
 
 
 def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
-    """List all but the cluster. If that is refused, the engine's plugin cannot delete the group either."""
+    """List the group's resources except the cluster. If listing is denied, Pulumi cannot delete the group either."""
     for item in _contents(group) or ():
         if (_type(item), item.name) == ("managedclusters", cluster):
             continue
@@ -81,7 +81,7 @@ def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
 
 
 def _others_in_node_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
-    """List what AKS did not make for itself. It deletes this group with the cluster, whatever is in it."""
+    """List the resources that AKS did not create. AKS deletes the node resource group and all contents with the cluster."""
     contents = _contents(group)
     if contents is None:
         yield Found(kind="group", id=group, name="that the role may not list", parent=parent, external=True)
@@ -93,7 +93,7 @@ def _others_in_node_group(group: str, parent: str, cluster: str) -> Iterator[Fou
 
 
 def _others_in_network(name: str, group: str, parent: str) -> Iterator[Found]:
-    """List the subnets and peerings that were added to the network of AKS. They are in no list of the group."""
+    """List the subnets and peerings that others added to AKS's network. The listing of the resource group omits both."""
     found = one(_ABSENT, network.get_virtual_network, name=name, resource_group_name=group)
     if found is None:
         return
@@ -109,20 +109,20 @@ def _type(item: Any) -> str:
 
 
 def _external(item: Any, parent: str) -> Found:
-    """Describe it without a type token: the role of AKS may not delete it."""
+    """Describe an external resource. The type token is omitted, because the role for AKS may not delete the resource."""
     kind: Any = "volume" if _type(item) in ("disks", "snapshots") else "resource"
     return Found(kind=kind, id=item.id, name=item.name, parent=parent, external=True)
 
 
 def versions(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
-    """Azure lists patches, oldest first, and no dates."""
+    """Map each available minor version to its end of support. Azure lists only patches, oldest first, and no dates."""
     region = cloud.region(cloud.places(spec)[0])
     patches = containerservice.get_kubernetes_service_versions(location=region, include_preview=False).versions
     return {(minor := patch.rpartition(".")[0]): PLUGIN.support.get(minor, "") for patch in reversed(patches)}
 
 
 def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
-    """Check that the existing subnet is closed to its neighbours, and open to the cluster."""
+    """Check that the existing subnet blocks other hosts in the network and allows the cluster's own traffic."""
     existing = cloud.options(spec)["existing"]
     where = {"resource_group_name": existing["resourceGroup"], "virtual_network_name": existing["network"]}
     subnet = network.get_subnet(name=existing["subnet"], **where)
@@ -138,7 +138,7 @@ def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
 
 
 def _cluster(cluster: Any) -> SeenCluster:
-    """The function reports no state. A cluster without credentials is still being created, or has failed."""
+    """Describe the cluster. Pulumi reports no status; a cluster without credentials is still being created or has failed."""
     pools = [
         SeenPool(name=pool.name, version=pool.orchestrator_version, count=pool.count) for pool in cluster.agent_pool_profiles
     ]

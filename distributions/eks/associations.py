@@ -1,4 +1,4 @@
-"""Lists Pod Identity associations at EKS itself: the engine's plugin has no function for them, and their ids are random."""
+"""Lists Pod Identity associations through the EKS API, because Pulumi has no function for that and the ids are random."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _TOKEN = "aws:eks/podIdentityAssociation:PodIdentityAssociation"  # noqa: S105  
 
 
 def find_associations(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
-    """List those that sloth has created in an existing cluster. Raises CredentialsError, and botocore's errors."""
+    """List the Pod Identity associations that sloth created in a cluster. Raises CredentialsError and botocore's errors."""
     with closing(open_client(cloud, spec)) as client:
         pages = client.get_paginator("list_pod_identity_associations").paginate(clusterName=spec.name)
         for row in pages.search("associations[?!ownerArn]"):  # the others belong to addons
@@ -29,6 +29,6 @@ def find_associations(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
 
 
 def open_client(cloud: Cloud, spec: ClusterSpec) -> Any:
-    """Return a client of EKS, to be closed. Raises CredentialsError."""
+    """Return an EKS client, which the caller must close. Raises CredentialsError."""
     session, _, _ = log_in(cloud, spec)
     return session.create_client("eks", config=Config(connect_timeout=10, read_timeout=30, retries={"mode": "standard"}))

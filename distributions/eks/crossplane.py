@@ -34,7 +34,7 @@ KINDS = {
 
 
 def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
-    """Subnets are in the pools' zones only, and addons get the version that EKS chooses."""
+    """Respond to a lookup during an export: subnets use only the pools' zones, and EKS chooses the addons' versions."""
     if plan.existing:
         summary = "an export asks no cloud, so it cannot tell the zones of existing subnets"
         raise ConfigError(
@@ -64,7 +64,10 @@ def _refuse_uncarried(plan: ManagedPlan) -> None:
 
 
 def convert(plan: ManagedPlan, region: str, resource: Declared) -> Iterator[Declared]:
-    """Routes and the identities of pods are resources of their own, because only these can refer to others."""
+    """Convert a resource for Crossplane, and split off routes and pod identities.
+
+    Only separate resources can refer to other resources.
+    """
     place = {} if KINDS[resource.token].group == _IAM else {"region": region}
     properties = {**place, **{"taint" if key == "taints" else key: value for key, value in resource.properties.items()}}
     routes, identities = properties.pop("routes", ()), properties.pop("podIdentityAssociations", ())

@@ -20,7 +20,7 @@ class Identity:
 
     @property
     def name(self) -> str:
-        """Logical name of the association, and the end of the role's name. A namespace has no dots, so it is unique."""
+        """The association's logical name, and the suffix of the role name. Unique, because a namespace has no dots."""
         return f"pod.{self.namespace}.{self.account}"
 
 
@@ -29,7 +29,7 @@ DISK_DRIVER = Identity("kube-system", "ebs-csi-controller-sa")
 
 
 def list_identities(settings: Mapping[str, Any], *, autoscaled: bool) -> list[Identity]:
-    """List those of `spec.kubernetes`, and the autoscaler's."""
+    """List the pod identities in `spec.kubernetes`, and the autoscaler's identity if `autoscaled` is true."""
     given = [
         Identity(entry["namespace"], entry["serviceAccount"], tuple(entry.get("policies", ())), entry.get("role", ""))
         for entry in settings.get("identities", ())

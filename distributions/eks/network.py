@@ -1,4 +1,4 @@
-"""Declares who reaches the API of EKS, and the launch templates of its nodes."""
+"""Declares the access rules for the EKS API and the launch templates of the nodes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def declare_template(plan: ManagedPlan, cluster: Any, pool: NodePool, disk: int)
 
 
 def _declare_api_group(plan: ManagedPlan, vpc: Any, sources: list[str]) -> Any:
-    """Declare a group for the control plane alone: a rule in EKS's own would open nodes and pods too."""
+    """Declare a security group for the control plane only. A rule in EKS's own group would also expose nodes and pods."""
     # With `self`, the list is never empty, which the plugin would take for "leave the rules".
     rule: Any = {"description": "api", "protocol": "tcp", "from_port": 443, "to_port": 443, "cidr_blocks": sources, "self": True}
     about: dict[str, Any] = {"name": f"api-{plan.cluster}", "description": "Private endpoint of the API", "vpc_id": vpc}

@@ -1,4 +1,4 @@
-"""Queries what the rules of `settings.py` and the program must know of a running cluster. Asks only what the spec needs."""
+"""Queries a running cluster for the facts that `settings.py` and the Pulumi program need. Queries only what the spec requires."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def observe_parts(addons: Mapping[str, Any], pools: Mapping[str, Any]) -> dict[s
 
 
 def _read_key(cloud: Cloud, spec: ClusterSpec) -> str:
-    """The plugin's function does not report it."""
+    """Read the ARN of the cluster's KMS key from the EKS API, because the Pulumi function does not report the key."""
     with closing(open_client(cloud, spec)) as client:
         configs = client.describe_cluster(name=spec.name)["cluster"].get("encryptionConfig", ())
     return next((str(each["provider"]["keyArn"]) for each in configs if each.get("provider", {}).get("keyArn")), "")

@@ -31,7 +31,7 @@ _TIMEOUTS = pulumi.CustomTimeouts(update=f"{PLUGIN.patience:.0f}s")
 
 
 def declare(cloud: Cloud, plan: ManagedPlan) -> None:
-    """Network, roles, cluster, access entries, node groups, and the addons that make them usable."""
+    """Declare the network, roles, cluster, access entries, node groups, and the addons that the cluster needs."""
     subnets = cloud.ground(plan)
     plan = replace(plan, labels=cloud.labels(plan))  # with the cluster's tag
     region = cloud.region(plan.location)
@@ -53,7 +53,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
 
 
 def _control_subnets(plan: ManagedPlan, subnets: Shared) -> list[Any]:
-    """Choose one subnet in each of up to three zones. Raises ConfigError."""
+    """Choose the subnets of the control plane: one subnet in each of up to three zones. Raises ConfigError."""
     usable = aws.get_availability_zones(state="available", exclude_zone_ids=_NO_CONTROL_PLANE).names
     kinds = ("public", "private") if plan.existing else ("public",)  # the last wins; sloth's own private ones come and go
     by_zone = {zone: subnets[f"{kind}-{zone}"] for zone in sorted(usable) for kind in kinds if f"{kind}-{zone}" in subnets}
@@ -162,7 +162,10 @@ def _pool(plan: ManagedPlan, cluster: Any, pool: NodePool, subnets: Shared, *, r
 
 
 def _scaling(plan: ManagedPlan, pool: NodePool) -> tuple[dict[str, int], list[str]]:
-    """Return a pool's sizes, and the path of the one that is the autoscaler's. EKS refuses limits that exclude that size."""
+    """Return a pool's scaling config and the paths that Pulumi must ignore because the autoscaler sets the desired size.
+
+    EKS rejects limits that exclude the desired size.
+    """
     if pool.most is None:
         return {"desired_size": pool.count, "min_size": pool.count, "max_size": max(pool.count, 1)}, []
     present = plan.counts.get(pool.name, pool.count)

@@ -1,4 +1,4 @@
-"""Queries AWS for an EKS cluster, for what its controllers left, and for the versions on offer."""
+"""Queries AWS for an EKS cluster, for resources that its controllers left behind, and for the available Kubernetes versions."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ _NETWORK = ("network", "subnet", "gateway", "router", "address")  # kinds of `gr
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
-    """Only what has the cluster's tag, or lies in its own VPC: another tool's cluster may have the same name."""
+    """List the cluster's resources.
+
+    Only resources with the cluster's tag or in its VPC count, because another tool's cluster may have the same name.
+    """
     tagged = cloud.survey(spec)
     found = [item for item in tagged if item.kind in _NETWORK and item.name.startswith(f"{spec.name}-")]
     found += [item for item in tagged if item.kind == "firewall" and item.name == f"{spec.name}-api"]
@@ -89,14 +92,17 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
 
 
 def versions(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
-    """Minors in standard or extended support."""
+    """Map each minor version in standard or extended support to the end of its standard support, newest first."""
     rows = aws.eks.get_cluster_versions().cluster_versions
     newest_first = sorted(rows, key=lambda row: -int(row.cluster_version.split(".")[1]))
     return {row.cluster_version: (row.end_of_standard_support_date or "")[:10] for row in newest_first}
 
 
 def find_newer_images(cloud: Cloud, spec: ClusterSpec, pools: Sequence[str]) -> dict[str, str]:
-    """Compare each node group's release, such as `1.36.2-20261026`, with the one that AWS recommends in a public parameter."""
+    """Return the newer image release of each outdated pool, such as `1.36.2-20261026`.
+
+    AWS publishes the recommended release in a public parameter.
+    """
     found = {}
     for name in pools:
         group = aws.eks.get_node_group(cluster_name=spec.name, node_group_name=name)
@@ -138,7 +144,10 @@ def _roles(cluster: str, region: str, parts: list[str]) -> Iterator[Found]:
 
 
 def _interfaces(cluster: str, vpcs: list[str], group: str = "") -> Iterator[Found]:
-    """Interfaces that the CNI left detached (aws/amazon-vpc-cni-k8s#1223). They hold a subnet and EKS's security group."""
+    """Find the network interfaces that the CNI left detached (aws/amazon-vpc-cni-k8s#1223).
+
+    These interfaces block the deletion of a subnet and of EKS's security group.
+    """
     for vpc in vpcs:
         filters = [{"name": "vpc-id", "values": [vpc]}, {"name": "status", "values": ["available"]}]
         filters += [{"name": "group-id", "values": [group]}] if group else []

@@ -34,7 +34,7 @@ _AUTOSCALER_READS = [
 
 @dataclass(frozen=True)
 class Role:
-    """A declared role. What uses it depends on `policies`, so that it keeps its rights until it is deleted."""
+    """A declared IAM role. Resources that use the role depend on `policies`, so they keep their permissions until deleted."""
 
     name: Any
     arn: Any
@@ -42,7 +42,7 @@ class Role:
 
 
 def declare_roles(plan: ManagedPlan, region: str) -> dict[str, Role]:
-    """Declare the roles of every cluster, and those of pools with policies, by part."""
+    """Declare the standard IAM roles and a role for each pool with its own policies. Return the roles by name suffix."""
     prefix = f"arn:{partition(region)}:iam::aws:policy/"
     wanted = {part: (service, [prefix + name for name in names]) for part, (service, names) in _STANDARD.items()}
     service, common = wanted["nodes"]
@@ -51,7 +51,7 @@ def declare_roles(plan: ManagedPlan, region: str) -> dict[str, Role]:
 
 
 def declare_identity(plan: ManagedPlan, region: str, cluster: Any, identity: Identity) -> None:
-    """Give a ServiceAccount its role."""
+    """Declare the Pod Identity association that gives a ServiceAccount its IAM role."""
     role = Role("", identity.role, []) if identity.role else _pod_role(plan, region, identity)
     aws.eks.PodIdentityAssociation(
         identity.name,
@@ -65,12 +65,12 @@ def declare_identity(plan: ManagedPlan, region: str, cluster: Any, identity: Ide
 
 
 def partition(region: str) -> str:
-    """Name the part of AWS that a region is in, for ARNs."""
+    """Return the AWS partition of a region, for use in ARNs."""
     return "aws-cn" if region.startswith("cn-") else "aws-us-gov" if region.startswith("us-gov-") else "aws"
 
 
 def _pod_role(plan: ManagedPlan, region: str, identity: Identity) -> Role:
-    """Declare a role that is of no use to another ServiceAccount or cluster. EKS sets these tags on each session."""
+    """Declare a role that only one ServiceAccount of one cluster can assume. The condition uses EKS's session tags."""
     tags = {
         "aws:RequestTag/kubernetes-namespace": identity.namespace,
         "aws:RequestTag/kubernetes-service-account": identity.account,

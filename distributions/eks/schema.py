@@ -78,7 +78,7 @@ _KEY = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-123456
 
 
 def _section(title: str, description: str, name: str, field: dict[str, Any]) -> dict[str, Any]:
-    """Build an object of one field, as eksctl nests it."""
+    """Build the schema of an object with a single field, nested as in eksctl."""
     about = {"title": title, "description": description, "examples": [{name: field["examples"][0]}]}
     return {"type": "object", **about, "additionalProperties": False, "properties": {name: {"title": title, **field}}}
 

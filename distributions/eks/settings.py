@@ -52,7 +52,7 @@ def choose_version(settings: Mapping[str, Any], name: str, minor: str) -> str:
 
 
 def merge_values(own: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
-    """Lay the spec's values of an addon over sloth's."""
+    """Merge the spec's values of an addon into sloth's own values, recursively. The spec's values take precedence."""
     merged = {**own, **given}
     for key, value in own.items():
         if isinstance(value, Mapping) and isinstance(given.get(key), Mapping):
@@ -61,13 +61,13 @@ def merge_values(own: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, 
 
 
 def internal_sources(sources: Sequence[str]) -> list[str]:
-    """Select the networks of `access.api` that come to the private endpoint."""
+    """Select the networks in `access.api` that connect through the private endpoint."""
     networks = [cidr for cidr in sources if cidr != "auto" and ":" not in cidr]
     return [cidr for cidr in networks if is_private(cidr) or _is_shared_space(cidr)]
 
 
 def check_settings(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
-    """Check what needs no cloud."""
+    """Run the checks of the EKS settings that need no access to AWS."""
     yield from _check_sources(spec, title)
     settings = spec.kubernetes.options
     names = [entry["name"] for entry in settings.get("addons", ())]
@@ -80,7 +80,7 @@ def check_settings(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
 
 
 def check_change(spec: ClusterSpec, seen: SeenCluster | None, region: str) -> Iterator[SlothError]:
-    """Check for what AWS does not allow, and for what would lock sloth out."""
+    """Check for changes that AWS does not allow or that would lock sloth out of the cluster."""
     settings = spec.kubernetes.options
     wanted = key_arn(settings)
     present = seen.settings.get("key", "") if seen else ""

@@ -15,7 +15,7 @@ _LIFE = 14 * 60  # seconds; EKS accepts a signature for 15 minutes
 
 
 def token(cloud: Cloud, spec: ClusterSpec) -> Token:
-    """Signing sends no request, but a login may. Raises CredentialsError."""
+    """Create a token for the cluster's API. Signing sends no request, but the login may. Raises CredentialsError."""
     try:
         from botocore.auth import SigV4QueryAuth
         from botocore.awsrequest import AWSRequest
@@ -32,7 +32,7 @@ def token(cloud: Cloud, spec: ClusterSpec) -> Token:
 
 
 def log_in(cloud: Cloud, spec: ClusterSpec) -> tuple[Any, Any, float]:
-    """Return a session with the login of the engine's plugin, its credentials, and when they end. Raises CredentialsError."""
+    """Log in to AWS as Pulumi does. Return the session, the credentials and their expiry time. Raises CredentialsError."""
     from botocore.exceptions import BotoCoreError, ClientError
 
     environment = {**os.environ, **revealed(cloud.environment(spec))}

@@ -26,7 +26,7 @@ _SINGULAR = {"taints": "taint", "maintenanceExclusions": "maintenanceExclusion"}
 
 
 def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
-    """The program asks only for an existing subnet, and for the project of the credentials."""
+    """Reject a cloud lookup during an export. The program looks up only an existing subnet and the credentials' project."""
     if plan.existing:
         text = "the export cannot look up the ranges of an existing subnet"
         raise ConfigError("export/incomplete", text, where="spec.providers.gcp.existing", hint="export without `existing`")
@@ -35,7 +35,10 @@ def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
 
 
 def convert(plan: ManagedPlan, region: str, resource: Declared) -> Iterator[Declared]:
-    """A member cannot refer to a service account, whose address follows from its id."""
+    """Convert a resource for Crossplane.
+
+    An IAM member cannot refer to a service account, so the account's address is built from its id.
+    """
     properties = dict(resource.properties)
     if resource.token == _MEMBER:
         properties["member"] = f"serviceAccount:{account_id(plan.cluster)}@{properties['project']}.iam.gserviceaccount.com"

@@ -1,4 +1,4 @@
-"""Lists the firewall rules that GKE's controllers left in a network. No function of the SDK does, so this asks the API itself."""
+"""Lists the firewall rules that GKE's controllers left in a network. Calls the API directly, as the SDK has no such function."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _FIREWALL = "gcp:compute/firewall:Firewall"
 
 
 def leaked_rules(cloud: Cloud, spec: ClusterSpec, network: str) -> Iterator[Found]:
-    """`network` is `projects/P/global/networks/N`. Raises MachinesError, CredentialsError."""
+    """List the firewall rules that Kubernetes left in `network`, given as `projects/P/global/networks/N`.
+
+    Raises MachinesError or CredentialsError.
+    """
     collection = f"{network.partition('/networks/')[0]}/firewalls"
     url = (os.environ.get("GOOGLE_COMPUTE_CUSTOM_ENDPOINT") or _API) + collection  # the plugin's own variable
     headers = {"Authorization": f"Bearer {token(cloud, spec).value.reveal()}"}

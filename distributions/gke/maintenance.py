@@ -12,7 +12,7 @@ _LEAST_HOURS = 48  # in any 92 days; four hours a week are enough
 
 
 def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
-    """Name what GKE cannot follow."""
+    """Yield an error for each maintenance setting that GKE does not support."""
     if set(maintenance.updates) != {"os", "patches"}:
         text = "GKE always installs patches of Kubernetes together with new images of nodes"
         yield not_possible("spec.maintenance.updates", text, "remove spec.maintenance.updates")
@@ -26,7 +26,7 @@ def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
 
 
 def describe_window(maintenance: MaintenanceSpec) -> dict[str, str]:
-    """Return the plugin's `recurring_window`. The date only says from when the rule counts."""
+    """Return Pulumi's `recurring_window` for the maintenance window. The date only sets when the recurrence begins."""
     when = read_recurrence(maintenance.window)
     start = datetime(2024, 1, 1, when.hour, when.minute, tzinfo=UTC)
     end = start + timedelta(seconds=maintenance.duration)

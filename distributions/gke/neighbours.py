@@ -1,4 +1,4 @@
-"""Firewall rules that keep the neighbours in an existing VPC from the nodes."""
+"""Declares the firewall rules that protect the nodes from other hosts in an existing VPC."""
 
 from __future__ import annotations
 
@@ -16,12 +16,14 @@ _AFTER_GKE = 1001  # its controllers write their rules with the priorities 999 a
 
 
 def node_tags(plan: ManagedPlan) -> list[str]:
-    """List the network tags of the nodes. With the id, no neighbour has one by chance."""
+    """List the network tags of the nodes. The tag contains the cluster's id, so that no other host has the tag by chance."""
     return [f"sloth-{plan.cluster_id or plan.cluster}"]
 
 
 def declare_rules(plan: ManagedPlan, network: str) -> list[pulumi.Resource]:
-    """Close pods, SSH, the kubelet and NodePorts before the network's rules, and all else after GKE's.
+    """Declare the firewall rules that block outside traffic to the nodes.
+
+    Pods, SSH, the kubelet and NodePorts are blocked ahead of the network's own rules, and all other traffic after GKE's rules.
 
     The control plane needs no rule: it comes through the Konnectivity agents, which are pods.
     """

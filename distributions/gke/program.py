@@ -25,7 +25,7 @@ _TIMEOUTS = pulumi.CustomTimeouts(update=f"{PLUGIN.patience:.0f}s")
 
 
 def declare(cloud: Cloud, plan: ManagedPlan) -> None:
-    """Network, the nodes' service account, the cluster and its pools."""
+    """Declare the network, the nodes' service account, the cluster and its pools."""
     ground = cloud.ground(plan)
     region = cloud.region(plan.location)
     project = plan.options.get("project") or organizations.get_client_config().project
@@ -74,12 +74,12 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
 
 
 def _only_if_existing(plan: ManagedPlan, **fields: Any) -> dict[str, Any]:
-    """Return the fields in an existing network, else none: within a block, None would show as a change in every plan."""
+    """Return `fields` only if the network is an existing one. A None inside a block would show as a change in every plan."""
     return fields if plan.existing else {}
 
 
 def _ranges(plan: ManagedPlan, region: str) -> dict[str, str]:
-    """Have GKE add secondary ranges to a subnet of sloth's, and use those that an existing one has."""
+    """Return the IP allocation policy. GKE adds secondary ranges to sloth's subnet, or uses the ranges of an existing subnet."""
     if not plan.existing:
         return {"cluster_ipv4_cidr_block": plan.pods, "services_ipv4_cidr_block": plan.services}
     names = name_ranges(get_subnet(plan.existing, region))
@@ -89,7 +89,10 @@ def _ranges(plan: ManagedPlan, region: str) -> dict[str, str]:
 
 
 def _account(plan: ManagedPlan, project: str) -> tuple[Any, list[Any]]:
-    """Address and role of the nodes' service account. Compute Engine's default one may edit the whole project."""
+    """Declare the nodes' service account unless the spec names one, and return its address and role bindings.
+
+    Compute Engine's default account is avoided, because it may edit the whole project.
+    """
     if given := plan.settings.get("nodeAccount"):
         return given, []
     account = serviceaccount.Account("nodes", account_id=account_id(plan.cluster), display_name=f"{CLUSTER_TAG}={plan.cluster}")
@@ -97,7 +100,10 @@ def _account(plan: ManagedPlan, project: str) -> tuple[Any, list[Any]]:
 
 
 def _maintenance(plan: ManagedPlan) -> dict[str, Any]:
-    """Patches arrive in the spec's window, or at night (UTC); the minor stays until `sloth upgrade` or the end of its support."""
+    """Return the maintenance policy. Patches are installed in the spec's window, or at night (UTC).
+
+    The minor version stays until `sloth upgrade` or the end of its support.
+    """
     hold = {"scope": "NO_MINOR_UPGRADES", "end_time_behavior": "UNTIL_END_OF_SUPPORT"}
     exclusion = {"exclusion_name": "sloth", "start_time": plan.created, "exclusion_options": hold}
     if plan.maintenance:

@@ -1,4 +1,4 @@
-"""Queries Google Cloud for a GKE cluster, for what its controllers left, and for the versions on offer."""
+"""Queries Google Cloud for a GKE cluster, for resources that its controllers left behind, and for the available versions."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _GROUND = {  # part -> kind, collection, type
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
-    """Everything is looked up by its name, and counts only with the cluster's tag."""
+    """List the cluster's resources. Each resource is looked up by name, and counts only if it has the cluster's tag."""
     project, region = organizations.get_client_config().project, cloud.region(cloud.places(spec)[0])
     found = [*_ground(spec.name, project, region), *_account(spec.name, project)]
     cluster = one(_ABSENT, container.get_cluster, name=spec.name, location=region)
@@ -48,7 +48,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
 
 
 def versions(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
-    """Minors up to the newest of the cluster's channel. Google tells no dates."""
+    """Map each minor version, up to the newest of the cluster's channel, to its end of support. Google reports no dates."""
     offer = container.get_engine_versions(location=cloud.region(cloud.places(spec)[0]))
     latest = offer.release_channel_latest_version.get(channel_of(spec.kubernetes.options)) or offer.latest_master_version
     numbers = {int(version.split(".")[1]) for version in (latest, *offer.valid_master_versions)}
@@ -70,7 +70,7 @@ def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
 
 
 def _cluster(cluster: Any) -> SeenCluster:
-    """The function reports no state. A cluster without an endpoint is still being created."""
+    """Describe the cluster. Pulumi reports no status; a cluster without an endpoint is still being created."""
     authority = next((each.cluster_ca_certificate for each in cluster.master_auths or ()), "")
     blocks = [block.cidr_block for each in cluster.master_authorized_networks_configs or () for block in each.cidr_blocks or ()]
     return SeenCluster(
@@ -101,7 +101,7 @@ def _ground(cluster: str, project: str, region: str) -> Iterator[Found]:
 
 
 def _account(cluster: str, project: str) -> Iterator[Found]:
-    """The function tells no description, so the display name has the tag."""
+    """Find the nodes' service account and role binding. The display name holds the tag, as Pulumi reports no description."""
     # By its id alone, the plugin asks `projects/-`, where Google answers 403 for an account that does not exist.
     domain = ".".join(reversed(project.split(":")))  # `example.com:shop` has `shop.example.com`
     name = f"projects/{project}/serviceAccounts/{account_id(cluster)}@{domain}.iam.gserviceaccount.com"
@@ -115,7 +115,7 @@ def _account(cluster: str, project: str) -> Iterator[Found]:
 
 
 def _endpoint_groups(network: str, region: str) -> Iterator[Found]:
-    """Those of Ingresses hold the network (kubernetes/ingress-gce#1195)."""
+    """Find the endpoint groups that Ingresses left, which block the network's deletion (kubernetes/ingress-gce#1195)."""
     zones = compute.get_zones(region=region).names
     # Without a filter, the function fails at any group of the project that has no subnet, such as a hybrid one.
     ask = partial(compute.get_network_endpoint_groups, filter='name eq "k8s.*"')

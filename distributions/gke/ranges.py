@@ -1,4 +1,4 @@
-"""An existing subnet and its secondary ranges."""
+"""Looks up an existing subnet and its secondary ranges."""
 
 from __future__ import annotations
 
@@ -13,5 +13,5 @@ def get_subnet(existing: Mapping[str, str], region: str) -> Any:
 
 
 def name_ranges(subnet: Any) -> dict[str, str]:
-    """Map the CIDRs of its secondary ranges to their names."""
+    """Map the CIDR of each secondary range of `subnet` to the range's name."""
     return {each.ip_cidr_range: each.range_name for each in subnet.secondary_ip_ranges}

@@ -1,4 +1,4 @@
-"""Tokens for GKE without gcloud: an OAuth access token of the credentials that the engine's plugin uses."""
+"""Gets tokens for GKE without gcloud. A token is an OAuth access token for the credentials that Pulumi uses."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _KEYS = ("GOOGLE_CREDENTIALS", "GOOGLE_CLOUD_KEYFILE_JSON", "GCLOUD_KEYFILE_JSON
 
 
 def token(cloud: Cloud, spec: ClusterSpec) -> Token:
-    """Log in as the engine's plugin does. Raises CredentialsError."""
+    """Log in to Google Cloud as Pulumi does, and return an access token. Raises CredentialsError."""
     request = _transport()
     from google.auth import impersonated_credentials
     from google.auth.exceptions import GoogleAuthError
@@ -42,7 +42,7 @@ def token(cloud: Cloud, spec: ClusterSpec) -> Token:
 
 
 def _load_credentials(environment: Mapping[str, str]) -> Any:
-    """Take an access token, else a key, else gcloud's default login or the machine's account."""
+    """Load the first available credentials: an access token, a key, gcloud's default login or the machine's account."""
     import google.auth
     from google.oauth2.credentials import Credentials
 
@@ -59,7 +59,7 @@ def _load_credentials(environment: Mapping[str, str]) -> Any:
 
 
 def send(url: str, headers: Mapping[str, str]) -> Any:
-    """A GET request to Google, the same way as for tokens. Raises MachinesError."""
+    """Send a GET request to Google, with the same transport as for tokens. Raises MachinesError."""
     request = _transport()
     from google.auth.exceptions import TransportError
 

@@ -34,7 +34,7 @@ class K3s(K3sFamily):
     )
 
     def own_settings(self, node: Node, cluster: Cluster) -> Mapping[str, Any]:
-        """No flannel, because the mesh routes pods. K3s encrypts Secrets in etcd only if configured.
+        """Return K3s's own settings. Flannel is off, because the mesh routes pods. K3s encrypts Secrets only if configured.
 
         Services of type LoadBalancer show external node addresses; without them K3s would show the mesh's, which are not
         reachable from outside (docs.k3s.io "Networking Services").
@@ -46,12 +46,12 @@ class K3s(K3sFamily):
         return {"flannel-backend": "none", "secrets-encryption": cluster.spec.kubernetes.encryption, **outside, **protected}
 
     def own_sysctl(self, cluster: Cluster) -> Mapping[str, str]:
-        """Return what `protect-kernel-defaults` requires (docs.k3s.io "CIS Hardening Guide")."""
+        """Return the kernel settings that `protect-kernel-defaults` requires (docs.k3s.io "CIS Hardening Guide")."""
         return KUBELET_SYSCTL if is_cis(cluster) else {}
 
 
 def _public(address: str) -> bool:
-    """Public address of the same family as the mesh's."""
+    """Return whether `address` is a public IPv4 address. The mesh uses the same address family."""
     try:
         found = ip_address(address)
         return found.version == 4 and found.is_global

@@ -58,7 +58,7 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
 
 
 def spread(server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-    """Update the data in Kubernetes, and roll the pods before they need the new authorities."""
+    """Publish the CAs in Kubernetes, and restart the workloads before they need the new CAs."""
     if rotation.stage not in ("trust", "drop"):
         return
     steps: list[Step] = [published(rotation.authorities["kubernetes"], rotation, ADMIN), _for_joining()]
@@ -98,7 +98,7 @@ def _renew() -> Do:
 
 
 def _signing(rotation: Rotation) -> list[Step]:
-    """While ca.crt contains two certificates, the controller manager signs with a separate file."""
+    """Return the steps that make the controller manager sign with a separate file while ca.crt contains two certificates."""
     if rotation.stage == "drop":
         gone: Step = Do(title="sign with ca.crt again", unless=f"! [ -e {_PATCH} ]", run=f"rm -f {_PATCH}")
         return [gone, _manifest()]

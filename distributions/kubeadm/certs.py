@@ -33,7 +33,7 @@ _ETCD_HAS_RELOADED = (
 
 
 def files() -> list[CertificateFile]:
-    """All certificates. super-admin.conf is only on the first node and may have been deleted."""
+    """List all certificate files. super-admin.conf exists only on the first node and may have been deleted."""
     leaves = [CertificateFile(name=name, path=f"{file}.crt") for name, file in _LEAVES.items()]
     signers = [CertificateFile(name=name, path=f"{file}.crt", authority=True) for name, file in _AUTHORITIES.items()]
     configs = [
@@ -49,7 +49,7 @@ def files() -> list[CertificateFile]:
 
 
 def renew(node: Node, cluster: Cluster) -> Script[None]:
-    """Renew all certificates except authorities; then restart the components one by one until each is Ready."""
+    """Renew all certificates except the CAs. Then restart the components one by one, and wait until each is Ready."""
     yield [
         Do(
             title="renew certificates",

@@ -16,7 +16,7 @@ _OWN_FIELDS = {
 
 
 def problems(spec: ClusterSpec) -> list[SlothError]:
-    """Every problem, in spec order."""
+    """Return every problem in the spec's settings for kubeadm, in the order of the spec."""
     found: list[SlothError] = []
     for part, flags in spec.kubernetes.args.items():
         found += _flags(part, flags)

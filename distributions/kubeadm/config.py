@@ -89,7 +89,7 @@ def cluster_configuration(cluster: Cluster) -> dict[str, Any]:
 
 
 def flags(part: str, cluster: Cluster) -> dict[str, str]:
-    """Flags of a component (`apiServer`, `controllerManager`, `scheduler`, `etcd`), except for Secrets at rest."""
+    """Return the flags of `apiServer`, `controllerManager`, `scheduler` or `etcd`, without the flag for encrypting Secrets."""
     theirs = cluster.spec.kubernetes.args.get(part, {})
     ours = dict(_OURS.get(part, {}))
     # The API server refuses both ways at once.
@@ -123,12 +123,15 @@ def names(cluster: Cluster) -> list[str]:
 
 
 def names_note(cluster: Cluster) -> Put:
-    """File on a control-plane node with the names in its certificate."""
+    """Return the step that writes the names in the API server's certificate to a file on a control-plane node."""
     return Put(path=NAMES, content=" ".join(names(cluster)) + "\n")
 
 
 def join_text(node: Node, cluster: Cluster, info: JoinInfo) -> Secret:
-    """The file for `kubeadm join`, as a single line of JSON (valid YAML), so that the masker learns no ordinary line."""
+    """Render the file for `kubeadm join`.
+
+    It is a single line of JSON (valid YAML), so that secret masking does not hide ordinary lines.
+    """
     document: dict[str, Any] = {
         "apiVersion": _API,
         "kind": "JoinConfiguration",

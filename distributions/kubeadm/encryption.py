@@ -22,12 +22,12 @@ _MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 
 def state(cluster: Cluster) -> Encryption | None:
-    """The recorded configuration; None if this cluster was never encrypted."""
+    """Return the encryption configuration from the state, or None if the cluster was never encrypted."""
     return parse_encryption(cluster.record.encryption)
 
 
 def document(now: Encryption) -> Secret:
-    """The configuration as a single line of JSON (valid YAML)."""
+    """Render the EncryptionConfiguration as a single line of JSON (valid YAML)."""
     providers: list[dict[str, object]] = []
     for plain, names in groupby(now.providers, key=lambda name: name == IDENTITY):
         keys = [{"name": name, "secret": now.keys[name].reveal()} for name in names if not plain]
@@ -38,7 +38,7 @@ def document(now: Encryption) -> Secret:
 
 
 def read(text: str) -> Encryption:
-    """Parse the output of `document`. Raises ValueError, KeyError, TypeError for other input."""
+    """Parse an EncryptionConfiguration that sloth rendered. Raises ValueError, KeyError or TypeError for other input."""
     providers: list[str] = []
     keys: dict[str, Secret] = {}
     for provider in json.loads(text)["resources"][0]["providers"]:
@@ -58,7 +58,7 @@ def digest(now: Encryption) -> str:
 
 
 def files(cluster: Cluster) -> list[Step]:
-    """Files that a control-plane node needs before its API server starts. Empty without encryption."""
+    """Return the steps that write the encryption files before the API server starts. Empty without encryption."""
     now = state(cluster)
     if now is None:
         return []
@@ -76,7 +76,7 @@ def applied(facts: Facts, cluster: Cluster) -> bool:
 
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:
-    """Apply the configuration to this node's API server, and wait until it answers."""
+    """Apply the encryption configuration to this node's API server, and wait until the API server responds."""
     now = state(cluster)
     if now is None:
         return

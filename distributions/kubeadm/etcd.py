@@ -33,7 +33,10 @@ def installed_image(node: Node, cluster: Cluster) -> str:
 
 
 def with_own_image(node: Node, cluster: Cluster) -> Cluster:
-    """Return the cluster for rewriting this member's manifest: members can differ, and each keeps its version."""
+    """Return the cluster with this member's installed etcd image, so that rewriting the manifest keeps the member's version.
+
+    Members can have different versions.
+    """
     image = installed_image(node, cluster).partition("@")[0]
     artifacts = [
         replace(artifact, ref=image)
@@ -50,7 +53,10 @@ def is_current() -> str:
 
 
 def move(node: Node, cluster: Cluster, version: str) -> list[Step]:
-    """Restart the member with that version and nothing else changed. Its tools come along, for the next snapshot."""
+    """Return the steps that restart the member with `version` and change nothing else.
+
+    The matching etcd tools are installed too, for the next snapshot.
+    """
     artifacts = [
         artifact
         for artifact in cluster.delivery.artifacts

@@ -31,7 +31,10 @@ _MEANING = (
 
 
 def kubeadm(title: str, command: str, *, before: str = "", after: str = "", hint: str = "sloth up") -> Do:
-    """A step that runs kubeadm within shell text. After a failure, kubeadm's error comes last."""
+    """Return a step that runs kubeadm between the shell code `before` and `after`.
+
+    On failure, kubeadm's error is printed last.
+    """
     words = f"grep -v -e '^{{' -e 'stack trace of this error' {_LOG} | tail -n 12"
     waiting = f"grep '^\\[' {_LOG} | tail -n 1 | sed 's/^/kubeadm was at: /'; tail -n 1 {_LOG} | grep -o 'etcdserver: [^\"]*'"
     return Do(

@@ -1,4 +1,4 @@
-"""What the safe defaults and `hardening: cis` add on kubeadm's hosts. Numbers are those of the CIS Kubernetes Benchmark 1.12."""
+"""Hardens kubeadm's hosts for the safe defaults and `hardening: cis`. Numbers refer to the CIS Kubernetes Benchmark 1.12."""
 
 from __future__ import annotations
 
@@ -20,14 +20,17 @@ _FIRST_CERTIFICATE = (
 
 
 def host_steps(node: Node, cluster: Cluster) -> list[Step]:
-    """Nothing here restarts a service."""
+    """Return the steps that harden a host. No step restarts a service."""
     if not cluster.record.hardening:
         return []
     return [*_private_config(), *(_etcd_owner() if is_cis(cluster) and node.is_control_plane else [])]
 
 
 def _private_config() -> list[Step]:
-    """4.1.9. kubeadm writes the file for everybody to read, in each join and upgrade; the kubelet starts after both."""
+    """Make the kubelet's configuration private (CIS 4.1.9).
+
+    kubeadm makes the file world-readable in each join and upgrade, and the kubelet starts after both.
+    """
     return [
         Put(
             path="/etc/systemd/system/kubelet.service.d/30-sloth-modes.conf",
@@ -44,7 +47,7 @@ def _private_config() -> list[Step]:
 
 
 def _etcd_owner() -> list[Step]:
-    """1.1.11 and 1.1.12."""
+    """Make the user etcd the owner of etcd's data directory, with mode 700 (CIS 1.1.11 and 1.1.12)."""
     note = f"mkdir -p /etc/sloth/kubeadm && stat -c '%u:%g %a' {_ETCD_DATA} >{_FORMER_OWNER}"
     return [
         create_etcd_user(),
@@ -58,7 +61,7 @@ def _etcd_owner() -> list[Step]:
 
 
 def removal(node: Node, cluster: Cluster) -> list[Step]:
-    """Also for a cluster that had `cis` earlier."""
+    """Return the steps that restore the owner of etcd's data and delete the user etcd, even if `cis` is no longer set."""
     if not (cluster.record.hardening and node.is_control_plane):
         return []
     give_back = Do(
@@ -71,7 +74,7 @@ def removal(node: Node, cluster: Cluster) -> list[Step]:
 
 
 def with_kubelet_flags(unit: str, node: Node, cluster: Cluster) -> str:
-    """The kubelet's unit with 4.2.9 and 4.2.12 to 4.2.14 as flags too: auditors' tools do not read its `--config-dir`."""
+    """Add CIS 4.2.9 and 4.2.12 to 4.2.14 as flags to the kubelet's unit, because audit tools do not read `--config-dir`."""
     if not is_cis(cluster):
         return unit
     fields = settings(node, cluster)

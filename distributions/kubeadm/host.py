@@ -1,4 +1,4 @@
-"""Host packages and kernel settings: the common ones, and runc for containerd unless it is an artifact."""
+"""Installs the common host packages and kernel settings, and runc for containerd unless runc is an artifact."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ PACKAGES = tuple(_TOOLS.values())
 
 
 def packages(node: Node, cluster: Cluster) -> list[Step]:
-    """Install Debian packages, which images already contain."""
+    """Return the steps that install the required Debian packages. Node images already contain the packages."""
     return host_packages(node, HOST_TOOLS if own_runc(cluster.delivery) else _TOOLS)
 
 
 def kernel(node: Node, cluster: Cluster) -> list[Step]:
-    """Modules and settings for pods; swap off unless this kubelet is configured for it."""
+    """Return the steps that set up kernel modules and settings for pods. Swap is turned off unless the kubelet allows swap."""
     swap = not settings(node, cluster).get("failSwapOn", True)
     return [
         Put(path=WHY, content=text("kube-why.sh", EVIDENCE=HOSTING.text("evidence.sh")), mode=0o755),

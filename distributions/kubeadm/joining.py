@@ -1,4 +1,4 @@
-"""Joins nodes: their tokens from a member, and `kubeadm join`, which continues after interruptions."""
+"""Creates join tokens on an existing node, and runs `kubeadm join` on new nodes. An interrupted join is resumed."""
 
 from __future__ import annotations
 
@@ -53,8 +53,9 @@ _CREATE_MANIFEST_FOLDER = Do(
 
 
 def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
-    """A token valid for half an hour, the CA's hash and, while control-plane nodes are missing, the key to the shared
-    certificates.
+    """Create a join token that is valid for 30 minutes, and return the token with the CA's hash.
+
+    While control-plane nodes are missing, the result also has the key to the shared certificates.
     """
     more_servers = any(cluster.fact(other.name).get("kube.state") != "joined" for other in cluster.answering_control_plane)
     steps: list[Step] = [
@@ -88,7 +89,7 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
 
 
 def _until_signed(token: Secret) -> Wait:
-    """Wait until a controller has signed the cluster's address with the token. A node that asks earlier pauses for 5 s."""
+    """Wait until a controller has signed `cluster-info` with the token. A node that asks earlier pauses for 5 s."""
     public_id = token.reveal().partition(".")[0]  # kubernetes.io, "Authenticating with Bootstrap Tokens"
     signature = quote(f"jsonpath={{.data.jws-kubeconfig-{public_id}}}")
     return Wait(
@@ -145,7 +146,7 @@ def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
 
 
 def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
-    """Run the join again over what is there; false if that does not work. Raises TooSlow.
+    """Run `kubeadm join` again on a partly joined node. Returns False if the join fails. Raises TooSlow.
 
     Left out are the checks that refuse a half-joined node, and the start of a kubelet that has its certificate. The other phases
     keep what they find: certificates, manifests and the etcd member.
@@ -166,7 +167,7 @@ def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
 
 
 def _ask_removed(node: Node, cluster: Cluster) -> Ask:
-    """Prints `removed` if the node has data of an etcd member that the others no longer know: etcd cannot start with it."""
+    """Return a step that prints `removed` if the node has data of a removed etcd member. etcd cannot start with such data."""
     others = [each.mesh_address for each in cluster.control_plane if each.name != node.name]
     return Ask(
         title="check whether the etcd member was removed",
@@ -212,7 +213,7 @@ def _nudge(node: Node) -> str:
 
 
 def _works(node: Node) -> Ask:
-    """Whether an interrupted join is complete after all: the node is Ready, and its API server (if any) answers."""
+    """Return a step that checks whether an interrupted join completed: the node is Ready, and any API server on it responds."""
     api = f" && {API_ANSWERS_EVENTUALLY}" if node.is_control_plane else ""
     return Ask(
         title="check whether the membership works",
@@ -239,7 +240,7 @@ def _until_unready(node: Node) -> Wait:
 
 
 def _revive(node: Node) -> Wait:
-    """Start the services of a member that does not work. Never touches its data."""
+    """Return a step that starts the services of a joined node that does not work. The node's data is never changed."""
     check = OWN_API_ANSWERS if node.is_control_plane else _ready(node)
     return Wait(
         title="wait for the node to be a working member again",

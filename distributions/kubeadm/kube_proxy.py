@@ -100,7 +100,7 @@ def _parse(config_map: dict[str, Any]) -> dict[str, Any]:
 
 
 def _tell_kubeadm(server: Node, cluster: Cluster) -> list[Step]:
-    """`kubeadm upgrade` reads from the cluster whether there is a kube-proxy."""
+    """Upload kubeadm's configuration to the cluster, where `kubeadm upgrade` reads whether kube-proxy is enabled."""
     return [
         Put(path=CONFIG, content=init_text(server, cluster), mode=0o600),
         _do("update kubeadm's configuration", f"kubeadm init phase upload-config kubeadm --config {CONFIG}"),

@@ -10,7 +10,7 @@ from sloth.api import Ask, Script, Secret, run_step
 
 
 def read() -> Script[Secret]:
-    """Read admin.conf as a single line of JSON (valid YAML), so that the masker learns no ordinary line."""
+    """Read admin.conf as a single line of JSON (valid YAML), so that secret masking does not hide ordinary lines."""
     import yaml
 
     ask = Ask(title="read the administrator's kubeconfig", run="cat /etc/kubernetes/admin.conf | base64 -w0", secret=True)

@@ -29,7 +29,10 @@ def _needs_cri_stats(node: Node, cluster: Cluster) -> bool:
 
 
 def remove_outdated_flags(node: Node, cluster: Cluster) -> list[Step]:
-    """Remove the flag that a node got when it joined before 1.37. `kubeadm upgrade` keeps it, and the new kubelet would exit."""
+    """Remove `--containerd` from a node that joined before 1.37.
+
+    `kubeadm upgrade` keeps the flag, and the new kubelet would exit.
+    """
     if not _needs_cri_stats(node, cluster):
         return []
     return [
@@ -43,13 +46,13 @@ def remove_outdated_flags(node: Node, cluster: Cluster) -> list[Step]:
 
 
 def brings_certificate(node: Node, cluster: Cluster) -> bool:
-    """Whether the spec gives this kubelet a serving certificate, or has it ask for one."""
+    """Return whether the spec gives this kubelet a serving certificate, or makes the kubelet request a certificate."""
     fields = settings(node, cluster)
     return bool(fields.get("tlsCertFile") or fields.get("serverTLSBootstrap"))
 
 
 def drop_in(node: Node, cluster: Cluster) -> str:
-    """The file in the kubelet's --config-dir, which overrides kubeadm's settings for all nodes."""
+    """Render the file in the kubelet's --config-dir, which overrides kubeadm's cluster-wide settings."""
     return kubelet_file(settings(node, cluster))
 
 
@@ -75,7 +78,7 @@ def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
 
 
 def excuse_unapproved(condition: str, node: Node, cluster: Cluster) -> str:
-    """Let a shell condition that needs the kubelet's port also hold while its serving certificate awaits approval.
+    """Extend a shell condition that needs the kubelet's port to succeed while the serving certificate awaits approval.
 
     Such a kubelet runs pods, but fails every handshake, for which curl exits with 35.
     """

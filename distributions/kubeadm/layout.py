@@ -30,10 +30,10 @@ def own_runc(delivery: Delivery) -> str:
 
 
 def image_tag(delivery: Delivery, name: str) -> str:
-    """Tag of an image in the delivery, or "" if it is not there."""
+    """Return the tag of the image `name` among the artifacts, or "" if the image is not found."""
     return image(delivery, name).rpartition(":")[2]
 
 
 def image(delivery: Delivery, name: str) -> str:
-    """Reference of an image in the delivery, or ""."""
+    """Return the reference of the image `name` among the artifacts, or "" if the image is not found."""
     return next((each.ref for each in delivery.artifacts if each.kind == "image" and each.name == name), "")

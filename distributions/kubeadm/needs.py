@@ -52,9 +52,7 @@ def _set_of(version: str, chosen: Components) -> Set:
 
 
 def components(version: str) -> dict[str, tuple[str, ...]]:
-    """Components of that kubeadm version in kube-system by name, with versions from upstream and from source. Empty if
-    its minor is unknown.
-    """
+    """Map each kube-system component of `version` to its upstream and source versions. Empty if the minor version is unknown."""
     if not any(known.rpartition(".")[0] == version.rpartition(".")[0] for known in releases.versions()):
         return {}
     own = _set_of(version, releases.default_components(version))
@@ -62,7 +60,10 @@ def components(version: str) -> dict[str, tuple[str, ...]]:
 
 
 def needs(version: str, chosen: Components | None = None) -> tuple[Need, ...]:
-    """All needs of that exact version: binaries first, then images. Raises KeyError for an unknown one without `chosen`."""
+    """List the artifacts for an exact version, binaries before images.
+
+    Raises KeyError for an unknown version without `chosen`.
+    """
     if not chosen and (not version or releases.release(version) != version):
         raise KeyError(version)
     own = _set_of(version, chosen or releases.default_components(version))

@@ -1,4 +1,4 @@
-"""Where a node's containerd lives: in the usual place, or beside the one that the host has for Docker."""
+"""Defines the paths of a node's containerd: the default paths, or separate paths if the host has a containerd for Docker."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Placement:
         return f"{self.state}/containerd.sock"
 
     def placed(self, artifact: Artifact) -> Artifact:
-        """Containerd's programs must not hide the host's in its PATH."""
+        """Move a containerd binary to this layout's directory, so that it does not hide the host's binary in PATH."""
         return replace(artifact, path=f"{self.programs}/{artifact.name}") if artifact.name in _PROGRAMS else artifact
 
 

@@ -74,7 +74,7 @@ class Kubeadm(Distribution):
     packages = host.PACKAGES
 
     def versions(self) -> Sequence[str]:
-        """Known exact versions, newest first, for which the needs, flags and files of this plugin are right."""
+        """Return the exact versions, newest first, for which this plugin's artifacts, flags and files are correct."""
         return releases.versions()
 
     def release(self, asked: str) -> str:
@@ -99,7 +99,7 @@ class Kubeadm(Distribution):
         return {"type": "object", "properties": {**HARDENING_OPTIONS, **releases.RUNTIME_OPTIONS}}
 
     def audit_log(self, cluster: Cluster) -> str:
-        """The API server's pod has no other folder of the host to write to."""
+        """Return the audit log's path, or "" unless the log is in the only host directory that the API server can write to."""
         path = audit_log_path(cluster)
         return path if cluster.record.hardening and path.startswith(f"{AUDIT_FOLDER}/") else ""
 
@@ -295,5 +295,5 @@ class Kubeadm(Distribution):
         return reset.host_paths(node, cluster)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
-        """admin.conf. Its server is the node-local load balancer, which the caller replaces."""
+        """Read admin.conf. Its server address is the node-local load balancer, which the caller replaces."""
         return kubeconfig.read()

@@ -40,7 +40,7 @@ _KUBEADM_DROP_IN = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"
 
 
 def steps(node: Node, cluster: Cluster) -> list[Step]:
-    """All steps in order."""
+    """Return all steps that prepare a host, in order."""
     place = placement_of(node, cluster)
     return [
         *disk_steps(node, cluster, [place.unit, "kubelet"], [place.root, "/var/lib/etcd", "/etc/kubernetes"]),

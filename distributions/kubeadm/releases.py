@@ -1,4 +1,4 @@
-"""Chooses the components of a Kubernetes version. Their keys are those of the version data, and `etcd-source`."""
+"""Chooses the component versions for a Kubernetes version. The keys are the keys of the version data, plus `etcd-source`."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def release(asked: str) -> str:
 
 
 def listed_components(version: str) -> Components:
-    """Return the row of the version data that stands for this version."""
+    """Return the component versions that the version data lists for the release nearest to `version`."""
     rows = version_data().releases["kubeadm"]
     return rows[nearest_release(version, rows)]
 
@@ -62,13 +62,16 @@ def etcd_release(tag: str) -> str:
 
 
 def with_etcd(components: Components, etcd: str) -> Components:
-    """Return the components with that etcd from either origin. A tag keeps its revision, the number after the hyphen."""
+    """Return the components with the etcd version `etcd` for both the image and source builds.
+
+    A tag keeps its revision, the number after the hyphen.
+    """
     tag = components["etcd"] if etcd_release(components["etcd"]) == f"v{etcd}" else f"{etcd}-0"
     return {**components, "etcd": tag, "etcd-source": f"v{etcd}"}
 
 
 def _with_source(tags: Components) -> Components:
-    """Add the etcd for builds: one of the tag's minor, so that they behave like releases."""
+    """Add the etcd version for source builds. It has the same minor version as the tag, so that builds behave like releases."""
     major, minor = version_numbers(tags["etcd"])[:2]
     built = version_data().newest_source("etcd", f"v{major}.{minor}.")
     return {**tags, "etcd-source": built or etcd_release(tags["etcd"])}

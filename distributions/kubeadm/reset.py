@@ -38,7 +38,7 @@ _PATHS = (
 
 
 def node_state(node: Node, cluster: Cluster) -> NodeState:
-    """Describe what makes the node a member. The owner's manifests and keys are no part of it."""
+    """Describe the files and commands of the node's cluster membership. The user's own manifests and keys are excluded."""
     stop = text(
         "stop-all.sh",
         RUNTIME=UNIT,
@@ -85,7 +85,7 @@ def stop_containers(node: Node, cluster: Cluster) -> Do:
 
 
 def host_paths(node: Node, cluster: Cluster) -> list[str]:
-    """What kubeadm, containerd and etcd write on a host, and their programs."""
+    """List the paths that kubeadm, containerd and etcd write on a host, including their binaries."""
     place = placement_of(node, cluster)
     programs = [place.placed(each).path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
     runtime = [f"/etc/systemd/system/{place.unit}.service", place.config, place.root, place.state]
@@ -95,7 +95,7 @@ def host_paths(node: Node, cluster: Cluster) -> list[str]:
 
 
 def remove(node: Node, cluster: Cluster) -> Script[None]:
-    """Stop everything on the host, and take it out of the kernel."""
+    """Stop the node's services and pods, and remove their mounts and network settings from the kernel."""
     place = placement_of(node, cluster)
     state = node_state(node, cluster)
     kill_shims = f"pkill -KILL --ns 1 --nslist pid -f '^{place.programs}/containerd-shim-runc-v2 -namespace k8s.io '"

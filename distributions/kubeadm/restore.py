@@ -96,7 +96,7 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
 
 
 def _identify(node: Node) -> list[Step]:
-    """Register the node again if the data knows it as another machine: `spec.providerID` cannot be changed."""
+    """Register the node again if the restored data has another machine's id, because `spec.providerID` is immutable."""
     known = node.machine.provider_id
     return [_register_again("register the node with the id of its new machine", node, "providerID", known)] if known else []
 
@@ -109,7 +109,7 @@ def _free_pod_cidr(node: Node, cluster: Cluster) -> list[Step]:
 
 
 def _register_again(title: str, node: Node, field: str, wanted: str) -> Do:
-    """Recreate the Node if that immutable field of its spec has another value."""
+    """Return a step that recreates the Node if the immutable `field` of its spec differs from `wanted`."""
     get = f"kubectl get node {node.name} {QUICK}"
     return Do(
         title=title,
@@ -123,7 +123,10 @@ def _register_again(title: str, node: Node, field: str, wanted: str) -> Do:
 
 
 def force_alone(node: Node, cluster: Cluster) -> Script[None]:
-    """Set a flag in etcd's manifest and remove it when the member is alone: every restart with it would force again."""
+    """Make this node the only etcd member with `--force-new-cluster`.
+
+    The flag is removed from the manifest afterwards, because every restart would force a new cluster again.
+    """
     flags = ETCD.flags(node.mesh_address)
     only = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ]'
     manifest = "/etc/kubernetes/manifests/etcd.yaml"
@@ -174,7 +177,7 @@ def force_alone(node: Node, cluster: Cluster) -> Script[None]:
 
 
 def scratch_etcd(cluster: Cluster) -> tuple[str, str]:
-    """Etcd's static binary, temporarily unpacked from its image."""
+    """Return the shell code that temporarily unpacks etcd's static binary from its image, and the code that cleans up."""
     ref = image(cluster.delivery, "etcd")
     find = f"ref={ref}" if ref else "ref=$(sed -n 's/^ *image: //p' /etc/kubernetes/manifests/etcd.yaml)"
     begin = f'{find}; mkdir -p "$work/image" && ctr -n k8s.io images mount "$ref" "$work/image" >/dev/null || exit 1\n'
@@ -183,7 +186,7 @@ def scratch_etcd(cluster: Cluster) -> tuple[str, str]:
 
 
 def scratch_api_server() -> tuple[str, str]:
-    """Mount the image of this node's API server, whose binary is static."""
+    """Return the shell code that mounts the API server's image for its static binary, and the code that unmounts the image."""
     find = "ref=$(sed -n 's/^ *image: //p' /etc/kubernetes/manifests/kube-apiserver.yaml)"
     begin = f'{find}; mkdir -p "$work/server" && ctr -n k8s.io images mount "$ref" "$work/server" >/dev/null || exit 1\n'
     begin += 'server="$work/server/usr/local/bin/kube-apiserver"'
@@ -191,7 +194,10 @@ def scratch_api_server() -> tuple[str, str]:
 
 
 def _edit(change: str, manifest: str) -> str:
-    """Edit the manifest outside the folder and rename it, because the kubelet runs every file in it."""
+    """Return shell code that edits a copy of the manifest elsewhere and moves it back.
+
+    The kubelet runs every file in the manifest directory.
+    """
     aside = "/etc/kubernetes/sloth-etcd.new"
     return f"(umask 077; sed '{change}' {manifest} >{aside}) && mv {aside} {manifest}"
 
@@ -202,7 +208,7 @@ def revive(node: Node, cluster: Cluster) -> Script[None]:
 
 
 def belongs(node: Node) -> Script[bool]:
-    """Ask the API with the kubelet's own certificate: either side may not trust the other's authority."""
+    """Return whether the node and the cluster trust each other's CA, by calling the API with the kubelet's own certificate."""
     ask = f"said=$(kubectl get --raw /api {AS_KUBELET} 2>&1) && break"
     refused = "case $said in *x509*|*nauthorized*|*'must be logged in'*) exit 1 ;; esac"
     result = yield from run_step(

@@ -1,4 +1,4 @@
-"""What an interrupted `kubeadm init` or `kubeadm join` has left on a node."""
+"""Detects what an interrupted `kubeadm init` or `kubeadm join` has left on a node."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _STARTED = "[ -s /var/lib/kubelet/config.yaml ]"  # kubeadm writes it after cert
 
 
 def read_state() -> Script[list[str]]:
-    """The node's state, one word or pair in each line.
+    """Return how far `kubeadm init` or `kubeadm join` got on the node, as a list of the following markers.
 
     `member`; `answers` or `slow` (its API server); `left` (incomplete data); `started` (kubeadm got as far as the kubelet);
     `attempt ID` (of an unfinished init or join); `port N NAME`.

@@ -31,7 +31,7 @@ def config(node: Node, cluster: Cluster) -> str:
 
 
 def steps(node: Node, cluster: Cluster) -> list[Step]:
-    """Steps for its configuration and unit."""
+    """Return the steps that write containerd's configuration and systemd unit."""
     place = placement_of(node, cluster)
     binary = f"{place.programs}/containerd"
     unit = Unit(name=place.unit, reads=[place.config], binary=binary, texts=TEXTS, template="containerd.service")

@@ -1,4 +1,4 @@
-"""The first control-plane node: `kubeadm init`, which continues after interruptions."""
+"""Runs `kubeadm init` on the first control-plane node. An interrupted attempt is resumed."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _LAST_PHASES = ("upload-config all", "mark-control-plane", "bootstrap-token", "k
 
 
 def first_server(node: Node, cluster: Cluster) -> Script[None]:
-    """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
+    """Create the cluster on this node.
+
+    Skips a finished node, completes a starting control plane, and repeats other interrupted attempts.
+    """
     seen = yield from read_state()
     text = init_text(node, cluster)
     config = Put(path=CONFIG, content=text, mode=0o600)
@@ -51,7 +54,10 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
 
 
 def _is_starting(seen: list[str], text: str) -> bool:
-    """Whether an earlier attempt is worth waiting for. One with another spec is not: the user may have corrected its cause."""
+    """Return whether to wait for an earlier attempt.
+
+    An attempt with another spec is not awaited, because the user may have corrected the cause of its failure.
+    """
     same = f"attempt {_digest(text)}" in seen
     return "started" in seen and (same or "slow" in seen)
 

@@ -27,7 +27,7 @@ def read_keys() -> Script[TokenKeys]:
 
 
 def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
-    """Write the keys, and restart both programs that read them."""
+    """Write the keys, and restart the API server and the controller manager, which read the keys."""
     files: list[Step] = [Put(path=_PUBLIC, content="".join(sorted(trusted)), mode=0o600)]
     if key:
         files.append(Put(path=_PRIVATE, content=key, mode=0o600))

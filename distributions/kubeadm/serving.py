@@ -1,4 +1,4 @@
-"""The certificate that a kubelet serves with. kubeadm leaves it self-signed.
+"""Signs and installs the kubelet's serving certificate, which kubeadm leaves self-signed.
 
 It replaces the one that the kubelet made, for the same key: so a single rename switches it, and the kubelet loads it while it
 runs (kubernetes.io, "Feature Gates", ReloadKubeletServerCertificateFile). Subject and usages are those of the signer
@@ -32,7 +32,7 @@ def sign(node: Node, key: str) -> Do:
 
 
 def sign_key(node: Node, key: str, extensions: Sequence[str], days: int) -> Do:
-    """Return the step that prints a certificate in the name of this node's kubelet."""
+    """Return the step that signs the public `key` and prints a certificate for this node's kubelet."""
     script = text("sign-kubelet.sh", NODE=node.name, EXTENSIONS=join(extensions), DAYS=str(days))
     return Do(
         title=f"sign the kubelet's certificate of {node.name}",

@@ -60,7 +60,7 @@ def digest(pod: str, cluster: Cluster) -> str:
 
 
 def patches(cluster: Cluster) -> list[Step]:
-    """One patch per manifest."""
+    """Return the steps that write one patch per manifest. Each patch annotates the pod with the digest of its flags."""
     return [
         Put(
             path=f"{PATCHES}/{pod}1+strategic.json",
@@ -71,7 +71,7 @@ def patches(cluster: Cluster) -> list[Step]:
 
 
 def applied(facts: Facts, cluster: Cluster) -> bool:
-    """Whether every manifest was written for these flags and still has them."""
+    """Return whether every manifest was written for the spec's flags and still contains the flags."""
     return all(_applied(pod, facts, cluster) for pod in _PODS)
 
 
@@ -86,7 +86,7 @@ def _plain(pod: str, cluster: Cluster) -> list[str]:
 
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:
-    """Recreate each component with other flags; each must work before the next."""
+    """Recreate each component whose flags have changed, and wait until the component works before the next is recreated."""
     look = "; ".join(f"{{ {_in_force(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
     stale = (yield from run_step(Ask(title="find components with other settings", run=f"{look}; true"))).out.split()
     if not stale:
@@ -120,7 +120,7 @@ def _renew(pod: str, node: Node) -> list[Step]:
 
 
 def _in_force(pod: str, cluster: Cluster) -> str:
-    """Shell condition about the manifest."""
+    """Return a shell condition that succeeds if the pod's manifest has the current digest and flags."""
     manifest = f"/etc/kubernetes/manifests/{pod}.yaml"
     marked = f"grep -q '^ *{_ANNOTATION}: \"*{digest(pod, cluster)}\"*$' {manifest}"
     return " && ".join([marked, *(f"grep -qx ' *- {flag}' {manifest}" for flag in _plain(pod, cluster))])

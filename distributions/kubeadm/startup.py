@@ -52,7 +52,10 @@ def quick(cluster: Cluster) -> bool:
 
 
 def controller_flags(cluster: Cluster) -> dict[str, str]:
-    """Joining nodes wait for the controller manager. A shorter period also renews its lease more often."""
+    """Return the controller manager's flags for a fast start, because joining nodes wait for the controller manager.
+
+    A shorter retry period also renews its lease more often.
+    """
     return _CONTROLLER_FLAGS | ({"leader-elect-retry-period": "300ms"} if quick(cluster) else {})
 
 
@@ -73,7 +76,10 @@ def lengthen_leases(cluster: Cluster) -> str:
 
 
 def key_type(cluster: Cluster) -> dict[str, str]:
-    """Part of ClusterConfiguration. RSA keys take two seconds for each node, but a user's cipher suites may need them."""
+    """Return the key algorithm field of ClusterConfiguration.
+
+    RSA keys take two seconds per node, but a user's cipher suites may need RSA.
+    """
     suites = any(flag.endswith("cipher-suites") for flags in cluster.spec.kubernetes.args.values() for flag in flags)
     return {"encryptionAlgorithm": "ECDSA-P256"} if quick(cluster) and not suites else {}
 
@@ -83,7 +89,10 @@ def etcd_flags(cluster: Cluster) -> dict[str, str]:
 
 
 def learners(first: Node, cluster: Cluster) -> list[Step]:
-    """Add the other members of a new cluster now: after each promotion, etcd would refuse the next one for five seconds."""
+    """Add the other members of a new cluster as etcd learners now.
+
+    After each promotion, etcd would reject the next member for five seconds.
+    """
     others = [node for node in cluster.control_plane if node.name != first.name]
     bare = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
     allowed = len(others) <= _LEARNERS and "max-learners" not in cluster.spec.kubernetes.args.get("etcd", {})
@@ -110,7 +119,7 @@ def patches(node: Node, cluster: Cluster) -> list[Step]:
 
 
 def _threads(pod: str, node: Node, cluster: Cluster) -> dict[str, object]:
-    """The node's share of the processors. A single API server is not limited, because everything else waits for it."""
+    """Limit the pod to the node's share of the processors. A single API server is not limited, as everything waits for it."""
     share = node.machine.profile.cpu_share
     if not share or (pod == "kube-apiserver" and len(cluster.control_plane) == 1):
         return {}

@@ -93,7 +93,10 @@ def _worker(node: Node, cluster: Cluster) -> Do:
 
 
 def _ready_again(node: Node) -> Wait:
-    """Wait out a restarted kubelet's first report, which can be NotReady: `kubeadm upgrade apply` looks only once."""
+    """Wait until the node is Ready.
+
+    A restarted kubelet may first report NotReady, and `kubeadm upgrade apply` checks only once.
+    """
     return Wait(
         title=f"wait until {node.name} is Ready",
         until=f"sleep 1 && kubectl wait node/{node.name} --for=condition=Ready --timeout=20s {ADMIN.flags} >/dev/null",
@@ -103,7 +106,7 @@ def _ready_again(node: Node) -> Wait:
 
 
 def _renew_etcd_certificates(version: str) -> Do:
-    """Renew what kubeadm leaves out together with etcd, which reads these files for each new connection."""
+    """Renew etcd's certificates, which kubeadm skips when it skips etcd. etcd reads the files for each new connection."""
     names = ("etcd-server", "etcd-peer", "etcd-healthcheck-client")
     return Do(
         title="renew the certificates of etcd",
@@ -134,7 +137,9 @@ def _server_arguments() -> str:
 
 
 def _arguments(fields: Mapping[str, object], flags: str) -> str:
-    """Shell text that sets further arguments: `flags`, or with a factor a file with `fields` and kubeadm's limits multiplied.
+    """Return shell code that sets further arguments for `kubeadm upgrade`.
+
+    The arguments are `flags` or, with a timeout factor, a file with `fields` and kubeadm's multiplied timeouts.
 
     kubeadm must reach its limits before the step does, because only then it rolls back. It refuses these flags beside the file.
     """
@@ -161,7 +166,7 @@ def _note(version: str) -> Do:
 
 
 def _own_dns(cluster: Cluster) -> bool:
-    """Whether kubeadm does not know this CoreDNS: its migrations end with the version that it includes."""
+    """Return whether CoreDNS is built from source. kubeadm cannot migrate a CoreDNS newer than the version that it includes."""
     return any(each.name == "coredns" and each.origin == "source" for each in cluster.delivery.artifacts)
 
 

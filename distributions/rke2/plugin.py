@@ -57,13 +57,13 @@ class Rke2(K3sFamily):
     )
 
     def options_schema(self) -> Mapping[str, Any]:
-        """Its recorded specs and saved plans have the default of `hardening` written out."""
+        """Return the options schema with the default of `hardening`, which stored specs and saved plans contain explicitly."""
         common = super().options_schema()
         hardening = {**common["properties"]["hardening"], "default": "default"}
         return {**common, "properties": {**common["properties"], "hardening": hardening}}
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        """Secrets cannot be stored in plain text."""
+        """Run the common checks, and reject a spec without encryption, because RKE2 always encrypts Secrets."""
         found = list(super().check(spec))
         if not spec.kubernetes.encryption:
             found.append(
@@ -77,7 +77,10 @@ class Rke2(K3sFamily):
         return found
 
     def own_settings(self, node: Node, cluster: Cluster) -> Mapping[str, Any]:
-        """No CNI, because the mesh routes pods. The API server is a pod and needs mounts for sloth's files."""
+        """Return the settings that only RKE2 needs. There is no CNI, because the mesh routes pods.
+
+        The API server is a pod and needs mounts for sloth's files.
+        """
         profile = {"profile": "cis"} if _hardened(cluster) else {}
         if not node.is_control_plane:
             return profile
@@ -105,7 +108,7 @@ class Rke2(K3sFamily):
         return (("the ingress controller is ingress-nginx, which RKE2 1.37 supports only beside Traefik", hint),)
 
     def own_host(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """The profile needs a user `etcd` on servers."""
+        """Return the step that creates the user `etcd`, which the CIS profile needs on control-plane nodes."""
         return (create_etcd_user(),) if _hardened(cluster) and node.is_control_plane else ()
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
@@ -114,12 +117,15 @@ class Rke2(K3sFamily):
             yield delete_etcd_user()
 
     def own_sysctl(self, cluster: Cluster) -> Mapping[str, str]:
-        """The profile protects the kubelet's defaults, so these must match."""
+        """Return the kernel settings for the CIS profile, which requires them to match the kubelet's defaults."""
         return KUBELET_SYSCTL if _hardened(cluster) else {}
 
 
 def _hardened(cluster: Cluster) -> bool:
-    """A cluster without the safe defaults has the profile alone, as earlier releases gave it."""
+    """Return whether RKE2's CIS profile is on.
+
+    A cluster without the safe defaults has only the profile, as in earlier releases.
+    """
     return is_cis(cluster) if cluster.record.hardening else cluster.spec.kubernetes.options.get("hardening") == "cis"
 
 

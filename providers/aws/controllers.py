@@ -1,4 +1,7 @@
-"""Queries AWS for what Kubernetes' controllers made. Their tags have only the cluster's name, which other tools use too."""
+"""Queries AWS for the resources that Kubernetes controllers created.
+
+Their tags contain only the cluster's name, which other tools use too.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _CLASSIC = "aws:elb/loadBalancer:LoadBalancer"
 
 
 def survey(cluster: str, own_vpcs: Sequence[str], shared_vpc: str = "") -> list[Found]:
-    """List load balancers and security groups in these VPCs, and disks, which are in none.
+    """List the controllers' load balancers and security groups in the given VPCs, and their disks, which belong to no VPC.
 
     Being in a shared VPC proves nothing: a namesake may live there too.
     """
@@ -39,13 +42,16 @@ def survey(cluster: str, own_vpcs: Sequence[str], shared_vpc: str = "") -> list[
 
 
 def _with_group_name(item: Found) -> Found:
-    """Give a group in a shared VPC its name, which can prove that it belongs to a Service of the cluster."""
+    """Add the name to a security group in a shared VPC. The name can prove that the group belongs to a Service of the cluster."""
     group = one(ABSENT, aws.ec2.get_security_group, id=item.id) if item.token == _GROUP and item.external else None
     return replace(item, name=group.name) if group else item
 
 
 def _balancers(key: str, value: str) -> Iterator[Found]:
-    """Look up each one, because the tagging service does not tell its VPC, and lists deleted ones."""
+    """Find the load balancers and target groups with a tag.
+
+    Each is looked up, because the tagging service omits the VPC and lists deleted resources.
+    """
     wanted = {"tag_filters": [{"key": key, "values": [value]}], "resource_type_filters": ["elasticloadbalancing"]}
     for row in aws.resourcegroupstaggingapi.get_resources(**wanted).resource_tag_mapping_lists:
         arn = row.resource_arn

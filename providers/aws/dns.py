@@ -1,4 +1,4 @@
-"""The API's name in Amazon Route 53. An ELB has a name and no address, so it gets a CNAME."""
+"""Declares the API's DNS name in Amazon Route 53. A load balancer has a name and no address, so it gets a CNAME."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.api import Listed, NamePlan, owning
 
 
 def records(plan: NamePlan) -> None:
-    """One record set per name and type. The plugin quotes texts."""
+    """Declare one record set per name and type. Pulumi adds the quotes to TXT values."""
     zone = aws.route53.get_zone(name=plan.zone).zone_id
     for entry in plan.entries():
         about = {"type": entry.type, "ttl": plan.ttl, "records": [*entry.values]}
@@ -19,7 +19,7 @@ def records(plan: NamePlan) -> None:
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:
-    """All record sets of both names."""
+    """List all existing record sets for the two DNS names in `plan`."""
     zone = aws.route53.get_zone(name=plan.zone).zone_id
     for item in aws.route53.get_records(zone_id=zone, name_regex=plan.pattern).resource_record_sets:
         values, ident = [each.value for each in item.resource_records or ()], f"{zone}_{item.name.rstrip('.')}_{item.type}"

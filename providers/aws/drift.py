@@ -29,26 +29,29 @@ _CONTROLLER_MARKS = ("kubernetes.io/rule/nlb/", "elbv2.k8s.aws/")
 
 
 def correct(live: LiveStack) -> Corrections:
-    """Return the properties that depend on what exists."""
+    """Return the corrections for properties that depend on the live resources."""
     return {**add_zones(live), **close_services(live)}
 
 
 def close_services(live: LiveStack) -> Corrections:
-    """Remove the rules from the group of Services that aws-ccm would not write; all of them without that addon."""
+    """Remove the rules that aws-ccm would not write from the security group for Services. Without aws-ccm, remove all rules."""
     rules = _service_rules(live)
     kept = [rule for rule in map(_controllers_part, rules) if rule] if live.plan.ccm else []
     return {} if kept == rules else {"services": {"ingress": kept}}
 
 
 def _controllers_part(rule: Mapping[str, Any]) -> Mapping[str, Any] | None:
-    """Keep what admits a balancer. Ports prove nothing: people open NodePorts, and a health check may use any port."""
+    """Return the part of a rule that allows a load balancer, or None.
+
+    Ports prove nothing, because users open NodePorts and a health check may use any port.
+    """
     if _is_like_classic(rule):
         return {**rule, **{key: [] for key in ("cidrBlocks", "ipv6CidrBlocks", "prefixListIds") if rule.get(key)}}
     return rule if (rule.get("description") or "").startswith(_CONTROLLER_MARKS) else None
 
 
 def _is_like_classic(rule: Mapping[str, Any]) -> bool:
-    """Whether a rule admits all traffic from a group, as aws-ccm does for a Classic balancer, without a description."""
+    """Return whether a rule allows all traffic from a group, as aws-ccm's undescribed rule for a Classic balancer does."""
     return rule["protocol"] == "-1" and bool(rule.get("securityGroups"))
 
 
@@ -71,7 +74,7 @@ def add_zones(live: LiveStack) -> Corrections:
 
 
 def find_routes(table: LiveResource) -> Iterator[AddedEntry]:
-    """Find routes besides the way out, such as one to a peered VPC."""
+    """Find routes other than the default route, such as a route to a peered VPC."""
     if not table.token.endswith(":RouteTable"):
         return
     for route in table.properties.get("routes") or ():
@@ -94,12 +97,15 @@ def find_policies(resources: Sequence[LiveResource]) -> Iterator[Addition]:
 
 
 def find_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
-    """List what others have added to the group of Services and to the API's load balancer."""
+    """List what others have added to the security group for Services and to the API's load balancer."""
     return [*_admitted_groups(live, reader), *_balancer_additions(live, reader)]
 
 
 def _admitted_groups(live: LiveStack, reader: CloudReader) -> list[Addition]:
-    """List groups that reach all ports and lack the controller's tag. They stay, because a Service can bring its own group."""
+    """List the security groups that may reach all ports but lack the controller's tag.
+
+    These groups stay allowed, because a Service can bring its own group.
+    """
     admitted = {group for rule in _service_rules(live) if _is_like_classic(rule) for group in rule["securityGroups"]}
     if not (admitted and live.plan.ccm):
         return []
@@ -111,7 +117,10 @@ def _admitted_groups(live: LiveStack, reader: CloudReader) -> list[Addition]:
 
 
 def list_network_users(ours: Sequence[Found], reader: CloudReader) -> list[Found]:
-    """List instances and security groups in the cluster's own VPC; in an existing one, the instances in its groups."""
+    """List the instances and security groups in the cluster's own VPC.
+
+    In an existing VPC, list only the instances in the cluster's security groups.
+    """
     vpcs = [item.id for item in ours if item.kind == "network"]
     groups = [item.id for item in ours if item.kind == "firewall"]
     if not (vpcs or groups):
@@ -135,7 +144,7 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> list[Found
 
 
 def _balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
-    """List further listeners and targets at the service itself, because no function of the plugin does."""
+    """List added listeners and targets through the Elastic Load Balancing API, because Pulumi has no function for that."""
     if "api" not in live.resources:
         return []
     with _asking_balancers(live, reader) as client:
@@ -143,7 +152,7 @@ def _balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
 
 
 def find_lost_listener(live: LiveStack, reader: CloudReader) -> dict[tuple[str, str], str]:
-    """Find the API's listener if the state lacks it: a port can have only one."""
+    """Find the API's listener if Pulumi's state lacks it, because a port can have only one listener."""
     if "api" not in live.resources or "api-listener" in live.resources:
         return {}
     with _asking_balancers(live, reader) as client:
@@ -152,7 +161,7 @@ def find_lost_listener(live: LiveStack, reader: CloudReader) -> dict[tuple[str, 
 
 
 def _is_own_listener(listener: Mapping[str, Any], live: LiveStack) -> bool:
-    """Whether it is the stored one; without that, whether it joins the API's port to the cluster's own targets."""
+    """Return whether `listener` is the stored listener or, if none is stored, forwards the API port to the cluster's targets."""
     if stored := live.of_kind("Listener"):
         return any(listener["ListenerArn"] == own.id for own in stored)
     groups = {action.get("TargetGroupArn") for action in listener.get("DefaultActions", ())}
@@ -166,7 +175,7 @@ def _list_listeners(live: LiveStack, client: Any) -> Iterator[Mapping[str, Any]]
 
 @contextmanager
 def _asking_balancers(live: LiveStack, reader: CloudReader) -> Iterator[Any]:
-    """Yield a client of the service. Raises LookupError, also for the failures of its requests."""
+    """Yield an Elastic Load Balancing client. Raises LookupError, also if a request of the client fails."""
     try:
         from botocore.exceptions import BotoCoreError, ClientError
     except ImportError:

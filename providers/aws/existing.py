@@ -1,4 +1,4 @@
-"""Reads the existing VPC of a spec. Nothing of it is declared or imported, so the engine cannot change or delete it."""
+"""Reads the existing VPC of a spec. Nothing in the VPC is declared or imported, so Pulumi cannot change or delete it."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ class _Network:
 
 
 def subnet_key(zone: str, *, public: bool) -> str:
-    """Name a subnet among the shared ids."""
+    """Return the key of a subnet in the map of shared resource ids, such as `public-eu-central-1a`."""
     return f"{'public' if public else 'private'}-{zone}"
 
 
 def has_public_subnet(keys: Iterable[str]) -> bool:
-    """Whether the API's load balancer faces the internet. Otherwise it is internal."""
+    """Return whether `keys` include a public subnet. If so, the API's load balancer faces the internet; else it is internal."""
     return any(key.startswith("public-") for key in keys)
 
 
@@ -89,7 +89,7 @@ def _read(existing: Mapping[str, Any]) -> _Network:
 
 
 def _read_subnet(vpc: Any, ident: str) -> tuple[str, Any]:
-    """Return a subnet with its key. Without a route table of its own, it uses the main one."""
+    """Read a subnet, and return its key and the subnet. A subnet without its own route table uses the main route table."""
     subnet = aws.ec2.get_subnet(id=ident, vpc_id=vpc.id)
     tables = aws.ec2.get_route_tables(filters=[{"name": "association.subnet-id", "values": [ident]}]).ids
     routes = aws.ec2.get_route_table(route_table_id=tables[0] if tables else vpc.main_route_table_id).routes
@@ -103,7 +103,7 @@ def _describe(key: str) -> str:
 
 
 def _balancer_needs(network: _Network, zones: Iterable[str]) -> dict[str, str]:
-    """List the subnets without which the balancer would send nothing to control planes in these zones."""
+    """List the subnets that the API's load balancer needs to reach control-plane nodes in `zones`."""
     return {subnet_key(zone, public=has_public_subnet(network.subnets)): "the API's load balancer" for zone in zones}
 
 
@@ -134,7 +134,7 @@ def _check_addresses(network: _Network, declared: str, inner: Mapping[str, str])
 
 
 def _check_for_eks(network: _Network, needs: Mapping[str, str]) -> Iterator[str]:
-    """Check what EKS would report only after its nodes have failed to join (EKS user guide, network-reqs)."""
+    """Check the requirements that EKS would report only after its nodes have failed to join (EKS user guide, network-reqs)."""
     if not (network.vpc.enable_dns_hostnames and network.vpc.enable_dns_support):
         yield f"EKS needs DNS hostnames and DNS resolution in {network.vpc.id}"
     for key, subnet in network.subnets.items():

@@ -14,7 +14,7 @@ _ON_DEMAND = "pricing/2.0/meteredUnitMaps/ec2/USD/current/ec2-ondemand-without-s
 
 
 def hourly(get: Callable[[str, str], Any], region: str, size: str) -> float | None:
-    """US dollars for a Linux instance on demand."""
+    """Return the hourly on-demand price of a Linux instance in US dollars, or None if the price is unknown."""
     names = {place["code"]: place["name"] for place in get(f"{API}/locations/1.0/aws/current/locations.json", "").values()}
     if region not in names:
         return None

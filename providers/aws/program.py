@@ -19,7 +19,10 @@ _SPOT = {"market_type": "spot", "spot_options": {"instance_interruption_behavior
 
 
 def ground(plan: CloudPlan, *, managed: bool = True) -> Shared:
-    """VPC, subnets and NAT. Subnets are free, so every zone has one, and a node in a new zone does not change the others."""
+    """Declare the VPC, subnets and NAT.
+
+    Every zone gets a subnet, because subnets are free and a node in a new zone then does not change the other nodes.
+    """
     if plan.existing:
         return shared_ids(plan)
     vpc = aws.ec2.Vpc(**_named(plan, "network"), cidr_block=plan.network, enable_dns_hostnames=True)
@@ -39,7 +42,7 @@ def ground(plan: CloudPlan, *, managed: bool = True) -> Shared:
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Shared resources."""
+    """Declare the resources that all nodes share: network, security groups, key pair, placement group and instance profiles."""
     shared = ground(plan, managed=False)
     # AWS keeps names that begin with `sg-` for itself.
     name = f"nodes-{plan.cluster}" if plan.cluster.startswith("sg-") else plan.named("nodes")
@@ -56,7 +59,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def _services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
-    """Declare the group in which aws-ccm admits each of its load balancers: a rule for the VPC would admit the neighbours.
+    """Declare the security group in which aws-ccm allows its load balancers. A rule for the whole VPC would allow other hosts.
 
     It exists without the addon too, because it cannot be deleted while an instance has it. drift.py checks its rules.
     """
@@ -67,7 +70,7 @@ def _services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One instance and its volumes."""
+    """Declare one instance and its volumes."""
     tags = _named(plan, server.name, server.name)["tags"]
     size = server.disk or int(plan.options.get("disk") or 40)
     system = {"encrypted": True, "volume_type": "gp3", "volume_size": size, "tags": tags}
@@ -115,7 +118,7 @@ def _list_groups(plan: CloudPlan, server: ServerPlan, shared: Shared) -> list[An
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443. The load balancer is in the nodes' security group, whose API rule applies to it."""
+    """Declare the API's load balancer for TCP 6443. It is in the nodes' security group, whose API rule applies to it."""
     made = aws.lb.LoadBalancer(  # without a name: 32 characters are too few for that of every cluster
         **_named(plan, "api"),
         load_balancer_type="network",
@@ -155,7 +158,7 @@ def _place_balancer(plan: CloudPlan, shared: Shared) -> dict[str, Any]:
 
 
 def _subnets(plan: CloudPlan, kind: str, vpc: Any, zones: list[str], managed: bool, **gateway: Any) -> dict[str, Any]:
-    """A subnet in each zone, and its route. The zone's letter determines its part of the network."""
+    """Declare a subnet and its route in each zone. The zone's letter determines the subnet's address range."""
     table = aws.ec2.RouteTable(**_named(plan, kind), vpc_id=vpc.id, routes=[{"cidr_block": ANYWHERE[0], **gateway}])
     parts = list(ip_network(plan.network).subnets(prefixlen_diff=5))
     made = {}
@@ -180,7 +183,7 @@ def _volume(plan: CloudPlan, server: ServerPlan, index: int) -> Any:
 
 
 def _rules(plan: CloudPlan) -> list[Any]:
-    """Allowed incoming traffic; a security group blocks the rest, also from inside the VPC."""
+    """Return the rules for allowed incoming traffic. The security group blocks the rest, also from inside the VPC."""
     rules = {
         # Private nodes are reached through public ones; the balancer asks from inside.
         "jump": _rule("SSH among nodes", "tcp", (), 22, itself=True),
@@ -214,5 +217,5 @@ def _named(plan: CloudPlan, name: str, node: str = "") -> dict[str, Any]:
 
 
 def labels(plan: CloudPlan, node: str = "") -> dict[str, str]:
-    """The tags, with keys that fit."""
+    """Return the tags of the cluster or of `node`, with keys adjusted to AWS's limits."""
     return fitting(plan.tags(node), "(?!)", most=128)

@@ -1,4 +1,4 @@
-"""Says how an owner lifts the protections that AWS reports."""
+"""Builds the commands with which a user turns off the deletion and stop protections that AWS reports."""
 
 from __future__ import annotations
 
@@ -8,14 +8,17 @@ from sloth.api import LiveResource
 
 
 def describe_instance_protection(ident: str, instance: Any) -> str:
-    """Return "" for an instance without one. Stop protection also forbids termination (EC2 user guide, ec2-stop-protection)."""
+    """Return the command that turns off an instance's protection, or "" if the instance is unprotected.
+
+    Stop protection also forbids termination (EC2 user guide, ec2-stop-protection).
+    """
     return _lift_instance(
         ident, instance.availability_zone, termination=instance.disable_api_termination, stop=instance.disable_api_stop
     )
 
 
 def describe_balancer_protection(arn: str, balancer: Any) -> str:
-    """Return "" for a load balancer without one, or one that was not found."""
+    """Return the command that turns off a load balancer's deletion protection, or "" if it is unprotected or not found."""
     return _lift_balancer(arn) if balancer is not None and balancer.enable_deletion_protection else ""
 
 

@@ -1,4 +1,4 @@
-"""Queries AWS for a cluster's resources and for the account's offer."""
+"""Queries AWS for a cluster's resources and for the zones, sizes, images and quotas that the account can use."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _BY_NAME = ("placement-group", "key-pair")  # the engine imports these by their 
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """All resources with the tag of sloth or of Kubernetes' controllers."""
+    """List all resources with the tag of sloth or of the Kubernetes controllers."""
     alive = _alive(spec.name)
     answer = aws.resourcegroupstaggingapi.get_resources(tag_filters=[{"key": CLUSTER_TAG, "values": [spec.name]}])
     found = []
@@ -78,7 +78,10 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
 
 
 def _list_kept_addresses(cluster: str) -> list[Found]:
-    """Ask EC2 itself, because the tagging service lags, and an address that it omits would be reserved twice."""
+    """List the cluster's reserved Elastic IPs.
+
+    Queries EC2 directly, because the tagging service lags, and an omitted address would be reserved twice.
+    """
     found = []
     for ident in aws.ec2.get_eips(tags={CLUSTER_TAG: cluster}).allocation_ids:
         reply = aws.ec2.get_elastic_ip(id=ident)
@@ -90,14 +93,14 @@ def _list_kept_addresses(cluster: str) -> list[Found]:
 
 
 def _without_predecessors(found: list[Found]) -> list[Found]:
-    """Drop a deleted cluster's resources whose names a running one has taken: asked for by name, they would seem to exist."""
+    """Drop a deleted cluster's resources whose names a running cluster now uses. Looked up by name, they would seem to exist."""
     running = {item.cluster_id for item in found if item.kind == "server"}
     taken = {(item.token, item.id) for item in found if item.cluster_id in running}
     return [item for item in found if item.cluster_id in running or (item.token, item.id) not in taken]
 
 
 def _vpc_of(server: Found, vpcs: list[Found]) -> str:
-    """Return the VPC with the server's cluster id; any other while only one of them has got it."""
+    """Return the VPC with the server's cluster id. Falls back to any VPC while only the server or the VPC has the id."""
     matching = [vpc for vpc in vpcs if vpc.cluster_id == server.cluster_id]
     return next((vpc.id for vpc in matching or vpcs), "")
 
@@ -111,7 +114,7 @@ def account() -> str:
 
 
 def _alive(cluster: str) -> dict[str, set[str]]:
-    """Existing resources of kinds that cost money: the tagging service lists deleted ones for an hour."""
+    """List the ids of existing billable resources by kind, because the tagging service lists deleted resources for an hour."""
     ours = {CLUSTER_TAG: cluster}
     running = ["pending", "running", "stopping", "stopped"]
     there = [{"name": "state", "values": ["pending", "available", "deleting"]}]
@@ -153,7 +156,7 @@ def _machine(cloud: Cloud, item: Found, reply: Any, vpc: str) -> Machine:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """Zones, and the requested sizes and images. Prices are in another service."""
+    """Return the zones and the requested sizes and images. Prices come from another service."""
     zones: dict[str, set[str]] = {}
     if wanted.sizes:  # all of them would be many hundreds, with a question for each
         which = [{"name": "instance-type", "values": sorted({*wanted.sizes})}]

@@ -45,7 +45,7 @@ def declare_profile(plan: CloudPlan, pool: str, tags: Mapping[str, str]) -> Any:
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
-    """List the roles of the spec's pools. A spec without any needs no right to read IAM."""
+    """List the IAM roles of the spec's pools. A spec without roles needs no permission to read IAM."""
     free = partial(Found, kind="resource", costs=False)
     for pool in filter(partial(cloud.node_rights, spec), cloud.pools(spec)):
         name = _role_name(spec.name, cloud.home(spec), pool.name)
@@ -62,7 +62,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
 
 
 def _role_name(cluster: str, region: str, pool: str) -> str:
-    """Name a role. It belongs to the whole account, so the name has the region."""
+    """Return the name of a pool's role. The name includes the region, because roles are global to the account."""
     return shortened(f"{cluster}-{region}-nodes.{pool}", 64)
 
 

@@ -1,4 +1,4 @@
-"""The API's name in Azure DNS. Azure refuses to create an existing record set, so there is no need to list them."""
+"""Declares the API's DNS name in Azure DNS. Azure refuses to create an existing record set, so no listing is needed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _CLASSES: dict[str, Any] = {"A": dns.ARecord, "AAAA": dns.AaaaRecord, "CNAME": d
 
 
 def records(plan: NamePlan) -> None:
-    """One record set per name and type, in the zone's resource group, with the cluster's tag."""
+    """Declare one record set per name and type, in the zone's resource group and with the cluster's tag."""
     zone = dns.get_zone(name=plan.zone)
     there = {"zone_name": zone.name, "resource_group_name": zone.resource_group_name, "tags": {CLUSTER_TAG: plan.cluster}}
     for entry in plan.entries():

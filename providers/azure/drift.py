@@ -1,4 +1,4 @@
-"""Drift at Azure: what was added to the load balancer, the subnets and the API's name."""
+"""Detects drift on Azure: additions to the load balancer, the subnets and the API's DNS name."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
 
 
 def list_addresses(plan: NamePlan, reader: CloudReader) -> list[str]:
-    """Ask for the record sets of both IP versions."""
+    """List the IPv4 and IPv6 addresses in the DNS records of the API's name."""
     found = reader.ask(partial(_record_sets, plan))
     return [address for records in found if records for address in records.records or [records.target_resource_id] if address]
 
@@ -45,7 +45,7 @@ def _record_sets(plan: NamePlan) -> list[object]:
 
 
 def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """List what has an address in the network, or uses a security group: mostly interfaces, of any resource group."""
+    """List the resources with an address in the network or using a security group: mostly interfaces, in any resource group."""
     headers = {"Authorization": f"Bearer {fetch_token(reader)}"}
     for item in (item for item in ours if item.kind in ("network", "firewall")):
         try:

@@ -1,4 +1,4 @@
-"""Finds out whether the list of a resource group is complete."""
+"""Checks whether the role can list all resources in a resource group."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sloth.api import Found, one
 
 
 def unseen_in(group: str, parent: str) -> list[Found]:
-    """Return a placeholder for what the role cannot see in a group; nothing if it sees all.
+    """Return a placeholder for the resources in `group` that the role cannot see, or an empty list if the role sees all.
 
     Azure lists only what the role may read, but deletes a group with all that is in it. So this asks for a type that only
     a reader of everything is granted: "not found" shows that the role has the right.

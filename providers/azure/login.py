@@ -1,4 +1,4 @@
-"""Chooses one way to log in to Azure, and switches the others off: the engine's plugin would try them in turn."""
+"""Chooses one login method for Azure and disables the others, because Pulumi would try each method in sequence."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _TOKEN_URLS = ("ARM_OIDC_REQUEST_URL", "ACTIONS_ID_TOKEN_REQUEST_URL", "SYSTEM_O
 
 
 def login_variables(options: Mapping[str, Any]) -> dict[str, Secret | str]:
-    """Build the environment of the engine's plugin. Raises CredentialsError."""
+    """Build the environment variables with which Pulumi logs in to Azure. Raises CredentialsError."""
     way = choose_login(options)
     found = log_in("azure", _credentials_for(way, options), options, _HINT)
     if way == SECRET:
@@ -46,7 +46,7 @@ def login_variables(options: Mapping[str, Any]) -> dict[str, Secret | str]:
 
 
 def choose_login(options: Mapping[str, Any]) -> str:
-    """Return the value of `login` that spec or shell asks for."""
+    """Return the login method that the spec or the environment selects, as a value of `login`."""
     if options.get("login"):
         return str(options["login"])
     if options.get("oidcToken"):
@@ -75,7 +75,10 @@ def _hide(*names: str) -> dict[str, Secret | str]:
 
 
 def _credentials_for(way: str, options: Mapping[str, Any]) -> list[Credential]:
-    """Select what one way takes. Ids that it does not need still choose among tenants, or among a machine's identities."""
+    """Select the credentials that the login method `way` uses.
+
+    Optional ids are included, because they choose among tenants or among a machine's identities.
+    """
     selected = []
     for each in CREDENTIALS:
         applies = not each.ways or way in each.ways
@@ -89,7 +92,7 @@ def _credentials_for(way: str, options: Mapping[str, Any]) -> list[Credential]:
 
 
 def _find_token() -> dict[str, Secret | str]:
-    """Read the token's file, which Pulumi's own check of the login ignores (pulumi-azure, preConfigureCallback)."""
+    """Read the OIDC token from its file, which Pulumi's own login check ignores (pulumi-azure, preConfigureCallback)."""
     for variable in _TOKEN_FILES:
         if path := os.environ.get(variable):
             return {"ARM_OIDC_TOKEN": resolve_secret({"file": path})}

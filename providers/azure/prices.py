@@ -12,7 +12,7 @@ _OTHER_OFFERS = re.compile("Windows|Spot|Low Priority|Cloud ?Services")
 
 
 def hourly(get: Callable[[str, str], Any], region: str, size: str) -> float | None:
-    """US dollars for a Linux machine, pay as you go."""
+    """Return the hourly pay-as-you-go price of a Linux machine in US dollars, or None if the price is unknown."""
     fields = {"serviceName": "Virtual Machines", "priceType": "Consumption", "armRegionName": region, "armSkuName": size}
     wanted = " and ".join("{} eq '{}'".format(key, value.replace("'", "''")) for key, value in fields.items())
     for item in get(f"{API}/retail/prices?$filter={quote(wanted)}", "")["Items"]:

@@ -22,7 +22,7 @@ _STANDARD = {"sku": "Standard", "allocation_method": "Static"}
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Resource group, network, security group, availability set; NAT gateway for private nodes."""
+    """Declare the resource group, network, security group and availability set, and a NAT gateway for private nodes."""
     place = _place(plan)
     group = core.ResourceGroup(**plan.called("group"), **place).name
     there = {"resource_group_name": group, **place}
@@ -37,7 +37,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def ground(plan: CloudPlan) -> Shared:
-    """Return plain ids of the existing network: what is in no stack, the engine can neither change nor delete."""
+    """Return the existing network's ids as plain strings. Pulumi cannot change or delete a resource that is in no stack."""
     existing = plan.existing
     where = {"resource_group_name": existing["resourceGroup"], "virtual_network_name": existing["network"]}
     subnet = az.get_subnet(name=existing["subnet"], **where).id
@@ -70,7 +70,7 @@ def _own_network(plan: CloudPlan, guard: Any, there: Mapping[str, Any]) -> Share
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """A virtual machine with its address, interface and disks."""
+    """Declare a virtual machine with its address, network interface and disks."""
     place, zone = _place(plan, server.name), zone_of(server.location) or None
     there = {"resource_group_name": shared["group"], **place}
     address = az.PublicIp(**plan.called(f"{server.name}-address"), **_STANDARD, **there) if server.public else None
@@ -118,7 +118,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """A load balancer that keeps the client's address, so that the security group's API rule still applies."""
+    """Declare the API's load balancer. It preserves the client's address, so the security group's API rule still applies."""
     there = {"resource_group_name": shared["group"], **_place(plan)}
     address = az.PublicIp(**plan.called("balancer-address"), **_STANDARD, **there)
     front = {"name": "api", "public_ip_address_id": address.id}
@@ -151,12 +151,12 @@ def _place(plan: CloudPlan, node: str = "") -> dict[str, Any]:
 
 
 def labels(plan: CloudPlan, node: str = "") -> dict[str, str]:
-    """The tags, with keys that fit. Azure keeps keys for itself that begin with its names."""
+    """Return the tags, with keys adjusted to Azure's rules. Keys that begin with azure, microsoft or windows are reserved."""
     return fitting(plan.tags(node), r"(?i)^(?=azure|microsoft|windows)|[<>%&\\?/]")
 
 
 def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
-    """Allowed incoming traffic. The network has IPv4 only, so IPv6 sources are ignored."""
+    """Return the security rules for incoming traffic. The network has IPv4 only, so IPv6 sources are ignored."""
     jumps = [plan.network] if plan.private and not plan.existing else []  # private nodes are reached through public ones
     wanted: list[tuple[str, str, Any, Sequence[str]]] = [
         ("mesh", "Udp", plan.mesh_port, ANYWHERE),  # nodes at other clouds must get here: WireGuard answers only known keys
@@ -193,14 +193,14 @@ def _admits_nobody(rule: Mapping[str, Any]) -> bool:
 
 
 def _sources(given: Sequence[str]) -> dict[str, Any]:
-    """Words such as `*` must be alone, networks are in a list."""
+    """Return the source fields of a security rule. A keyword such as `*` must stand alone, whereas networks form a list."""
     ranges = [cidr for cidr in given if ":" not in cidr]
     words = [cidr for cidr in ranges if "/" not in cidr]
     return {"source_address_prefix": words[0]} if words else {"source_address_prefixes": ranges} if ranges else {}
 
 
 def _image(image: str) -> dict[str, Any]:
-    """`PUBLISHER:OFFER:SKU:VERSION` of the marketplace, else the id of a custom image."""
+    """Return the machine's image field for a marketplace `PUBLISHER:OFFER:SKU:VERSION` or for the id of a custom image."""
     if image.count(":") != 3:
         return {"source_image_id": image}
     return {"source_image_reference": dict(zip(("publisher", "offer", "sku", "version"), image.split(":"), strict=True))}

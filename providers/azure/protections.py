@@ -1,4 +1,4 @@
-"""Reads management locks from Azure Resource Manager, because no function of the plugin lists them."""
+"""Reads management locks from Azure Resource Manager, because no Pulumi function lists locks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _AKS = re.compile(r"(/subscriptions/[^/]+)/.*/managedclusters/([^/]+)(?:/agentpo
 
 
 def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """Yield the resources that a lock holds. Both levels, CanNotDelete and ReadOnly, forbid deletion. Raises LookupError."""
+    """Yield the resources that a lock protects. Both levels, CanNotDelete and ReadOnly, forbid deletion. Raises LookupError."""
     locks = list(_list_locks(reader))
     for item in items:
         if holding := [lock for lock in locks if _holds(lock, item)]:
@@ -24,7 +24,7 @@ def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Foun
 
 
 def _list_locks(reader: CloudReader) -> Iterator[str]:
-    """List the ids of the subscription's locks, with those of its groups and resources."""
+    """List the ids of all locks in the subscription, including locks on resource groups and resources."""
     manager = find_manager(reader)
     headers = {"Authorization": f"Bearer {fetch_token(reader)}"}
     url = f"{manager}/subscriptions/{reader.variable('ARM_SUBSCRIPTION_ID')}{_LOCKS}?api-version=2016-09-01"
@@ -37,7 +37,11 @@ def _list_locks(reader: CloudReader) -> Iterator[str]:
 
 
 def _holds(lock: str, item: Found) -> bool:
-    """A lock holds all that is below its scope, and all that the scope lies in. AKS deletes its nodes in a further group."""
+    """Return whether `lock` prevents the deletion of `item`.
+
+    A lock protects everything below its scope and everything that contains the scope. AKS deletes its nodes in a second resource
+    group.
+    """
     scope = lock.lower().rpartition(_LOCKS.lower())[0] + "/"
     paths = [f"{item.id.lower()}/"]
     if aks := _AKS.fullmatch(item.id.lower()):

@@ -1,4 +1,4 @@
-"""Queries Azure for a cluster's resources and for the subscription's offer."""
+"""Queries Azure for a cluster's resources and for the regions, zones and images that the subscription can use."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-p
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """Everything in the cluster's resource group, if the group has the cluster's tag."""
+    """List all resources in the cluster's resource group, if the group has the cluster's tag."""
     name = f"{spec.name}-group"
     group = one(_ABSENT, core.get_resource_group, name=name)
     if group is None or (group.tags or {}).get(CLUSTER_TAG) != spec.name:
@@ -84,7 +84,7 @@ def _of(kind: str, items: Sequence[Any]) -> list[Any]:
 
 
 def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
-    """Subnets, which are not in the list of resources."""
+    """List the subnets of the networks in `items`, because Azure's resource list omits subnets."""
     nets = {
         item.id: partial(network.get_virtual_network, name=item.name, resource_group_name=group) for item in _of("network", items)
     }
@@ -96,7 +96,7 @@ def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """Regions with their zones, and images. These functions return no prices or quotas, and sizes are not verified."""
+    """Return the regions with their zones, and the images. Pulumi reports no prices or quotas, and sizes are not verified."""
     regions = sorted({cloud.region(place) for place in wanted.locations})
     locations = answers({region: partial(core.get_location, location=region) for region in regions}, _NO_REGION)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in locations.items()}
@@ -167,7 +167,7 @@ def _size(name: str) -> Size:
 
 
 def _question(image: str, region: str) -> Any:
-    """Query an image, `PUBLISHER:OFFER:SKU` with or without a version."""
+    """Return a function that looks up an image, given as `PUBLISHER:OFFER:SKU` with or without a version."""
     publisher, offer, sku, version, *_ = [*image.split(":"), "", "", "", ""]
     about = {"publisher": publisher, "offer": offer, "sku": sku, "version": version or None}
     return partial(compute.get_platform_image, location=region, **about)

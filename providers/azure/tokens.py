@@ -24,7 +24,7 @@ _CLI_PATIENCE = 120  # seconds
 
 
 def find_manager(reader: CloudReader) -> str:
-    """Return the URL of the Resource Manager that the plugin uses."""
+    """Return the URL of the Azure Resource Manager that Pulumi uses."""
     return _find_endpoint(reader, "ARM_ENDPOINT", 0)
 
 
@@ -53,7 +53,10 @@ def _find_endpoint(reader: CloudReader, variable: str, column: int) -> str:
 
 
 def _prove_identity(reader: CloudReader, client: str, url: str) -> dict[str, str]:
-    """Take a certificate, else a secret, else a federated token, as the plugin does."""
+    """Return the form fields that authenticate the client.
+
+    Like Pulumi, prefer a certificate, then a secret, then a federated token.
+    """
     if bundle := _read_certificate(reader):
         assertion = sign_assertion(bundle, reader.variable("ARM_CLIENT_CERTIFICATE_PASSWORD"), client, url)
     elif secret := _read_setting(reader, "ARM_CLIENT_SECRET"):
@@ -71,7 +74,7 @@ def _read_certificate(reader: CloudReader) -> bytes:
 
 
 def _read_setting(reader: CloudReader, variable: str) -> str:
-    """Return a variable, or the text of the file that stands in for it."""
+    """Return the value of `variable`, or else the content of the file that the matching `*_FILE_PATH` variable names."""
     return reader.variable(variable) or _read_file(reader, f"{variable}_FILE_PATH").decode(errors="replace").strip()
 
 
@@ -84,7 +87,7 @@ def _read_file(reader: CloudReader, variable: str) -> bytes:
 
 
 def _ask_github(reader: CloudReader) -> str:
-    """Return the token of a job (docs.github.com, "OpenID Connect reference")."""
+    """Return the OIDC token of the GitHub Actions job (docs.github.com, "OpenID Connect reference")."""
     for prefix in ("ARM_OIDC_REQUEST", "ACTIONS_ID_TOKEN_REQUEST"):
         if url := reader.variable(f"{prefix}_URL"):
             query = urlencode({"audience": "api://AzureADTokenExchange"})

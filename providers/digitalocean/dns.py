@@ -1,4 +1,4 @@
-"""The API's name in a DigitalOcean domain. Each record is a separate resource, and duplicates are possible."""
+"""Declares the API's DNS name in a DigitalOcean domain. Each record is a separate resource, and duplicates are possible."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.api import Listed, NamePlan
 
 
 def records(plan: NamePlan) -> None:
-    """One record per value. DigitalOcean quotes texts itself."""
+    """Declare one record per value. DigitalOcean adds the quotes to TXT values."""
     for entry in plan.entries():
         for part, one in entry.each:
             value = one.written[0].strip('"')
@@ -18,7 +18,7 @@ def records(plan: NamePlan) -> None:
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:
-    """All records of both names."""
+    """List all existing records for the two DNS names in `plan`."""
     names = do.GetRecordsFilterArgs(key="name", values=[plan.label(name) for name in plan.names])
     for item in do.get_records(domain=plan.zone, filters=[names]).records:
         token, ident = "digitalocean:index/dnsRecord:DnsRecord", f"{plan.zone},{item.id}"

@@ -1,4 +1,7 @@
-"""Drift at DigitalOcean: the volumes of Droplets, and further firewalls. Ours follow tags, which are always restored."""
+"""Detects drift on DigitalOcean: detached volumes and added firewalls.
+
+sloth's firewalls apply by tag, and tags are always restored.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ _SERVER = "digitalocean:index/droplet:Droplet"
 
 
 def attach_volumes(live: LiveStack) -> Corrections:
-    """Attach a node's own volumes again, and keep those that a CSI driver has attached."""
+    """Return the corrections that reattach each node's own volumes and keep the volumes that a CSI driver has attached."""
     corrections = {}
     for server in live.plan.servers:
         if server.name not in live.resources:
@@ -27,7 +30,7 @@ def attach_volumes(live: LiveStack) -> Corrections:
 
 
 def find_firewalls(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
-    """Find other firewalls that admit traffic to nodes: the rules of all firewalls of a Droplet add up."""
+    """Find other firewalls that allow traffic to nodes, because the rules of all firewalls of a Droplet add up."""
     if "network" not in live.resources:
         return
     own = {firewall.id for firewall in live.of_kind("Firewall")}
@@ -51,7 +54,10 @@ def _list_firewalls(reader: CloudReader) -> Iterator[Any]:
 
 
 def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """List Droplets in the VPC or behind the firewall. A region's default VPC has everybody's, and is never deleted."""
+    """List the Droplets in the VPC or behind the firewall.
+
+    A region's default VPC is skipped, because it holds unrelated Droplets and is never deleted.
+    """
     networks = {item.id for item in ours if item.kind == "network" and not item.stays}
     # No survey has the firewall, but it is named like the cluster's tag.
     names = {f"{item.name.removesuffix('-tag')}-firewall" for item in ours if item.kind == "group"}

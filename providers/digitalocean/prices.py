@@ -11,7 +11,7 @@ API = "https://api.digitalocean.com/v2"
 
 
 def price_list(get: Callable[[str, str], Any]) -> Catalogue:
-    """Monthly prices without tax."""
+    """Return the sizes with their monthly prices in US dollars, without tax."""
     sizes = {}
     for item in get(f"{API}/sizes?per_page=200", "DIGITALOCEAN_TOKEN")["sizes"]:
         prices = dict.fromkeys(item["regions"] if item["available"] else (), float(item["price_monthly"]))

@@ -17,17 +17,17 @@ NOTHING = r"\bno \w[\w ]* found with name|gateway by name: <nil>|\b404\b"
 
 
 def tag(key: str, value: str) -> str:
-    """`key:value` as a tag: letters, digits, `:`, `-`, `_`, at most 255 characters."""
+    """Format `key:value` as a valid tag, with only letters, digits, `:`, `-` and `_`, and at most 255 characters."""
     return re.sub(r"[^A-Za-z0-9:_-]", "-", f"{key}:{value}")[:255]
 
 
 def tags(plan: CloudPlan, node: str, shared: Shared) -> list[Any]:
-    """All tags of a node's resource. The cluster's is an output of the tag's own resource, which must be created first."""
+    """List all tags of a node's resource. The cluster's tag is an output of the Tag resource, which must be created first."""
     return [shared["tag"], *sorted(tag(key, value) for key, value in plan.tags(node).items() if key != CLUSTER_TAG)]
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Shared resources of the cluster."""
+    """Declare the resources that all nodes share: VPC, tags, firewall, SSH key, and a NAT gateway for private nodes."""
     text, region = f"{CLUSTER_TAG}={plan.cluster}", plan.location  # a VPC has a description and no tags
     there = None if plan.options.get("network") else one(NOTHING, do.get_vpc, name=plan.named("network"))
     cidr = there.ip_range if there else plan.network
@@ -52,7 +52,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One Droplet; its volumes are created first, so that they are available when it boots."""
+    """Declare one Droplet. Its volumes are created first, so that they are available when the Droplet boots."""
     # To need their ids is to wait for them: nothing stands open before the firewall is there, or downloads before the gateway is.
     first = [shared[name] for name in ("network", "firewall", *(() if server.public else ("gateway",)))]
     place = pulumi.Output.all(*first).apply(lambda ids: str(ids[0]))
@@ -86,7 +86,10 @@ def _volume(plan: CloudPlan, server: ServerPlan, shared: Shared, volume: Volume)
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443 over the private network. The load balancer filters clients, and Droplets accept only its traffic."""
+    """Declare the API's load balancer for TCP 6443 over the private network.
+
+    The load balancer filters clients, and Droplets accept only its traffic.
+    """
     made = do.LoadBalancer(
         **plan.called("balancer"),
         region=plan.location,
@@ -105,13 +108,13 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
 
 
 def _fence(plan: CloudPlan) -> do.LoadBalancerFirewallArgs:
-    """Allowed clients of the load balancer, which has an IPv4 address only. Without any rule it would be open."""
+    """Return the firewall of the load balancer, which has only an IPv4 address. Without any rule, every client could connect."""
     allowed = [f"cidr:{cidr}" for cidr in plan.access_api if ":" not in cidr]
     return do.LoadBalancerFirewallArgs(allows=allowed) if allowed else do.LoadBalancerFirewallArgs(denies=["cidr:0.0.0.0/0"])
 
 
 def _inbound(plan: CloudPlan, mark: Any) -> list[do.FirewallInboundRuleArgs]:
-    """Allowed incoming traffic on the public and the private interface; the rest is blocked."""
+    """Return the rules for allowed incoming traffic on the public and the private interface. Other traffic is blocked."""
     rules = {
         rule.name: _inbound_rule(rule.protocol, str(rule.port) if rule.port else None, source_addresses=[*rule.sources])
         for rule in plan.firewall_rules()

@@ -1,4 +1,4 @@
-"""Queries DigitalOcean for a cluster's resources and for the account's offer.
+"""Queries DigitalOcean for a cluster's resources and for the regions, sizes and images that the account can use.
 
 No function lists volumes, load balancers or networks: volumes are found through Droplets and by the names in the spec, load
 balancers through the account's projects, the rest by name. Others are reported by the tag's counter.
@@ -45,7 +45,7 @@ _LASTS = "is the default VPC of its region, which DigitalOcean never deletes; it
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """All kinds of resources. Raises the engine's errors."""
+    """List all resources of the cluster. Raises Pulumi's errors."""
     mark = tag(CLUSTER_TAG, spec.name)
     droplets = list_droplets([do.GetDropletsFilterArgs(key="tags", values=[mark])])
     vpc = one(NOTHING, do.get_vpc, name=f"{spec.name}-network")
@@ -71,7 +71,10 @@ def list_droplets(filters: list[do.GetDropletsFilterArgs] | None = None) -> list
 
 
 def account() -> str:
-    """The default project, of which each team has one, because no function returns the team itself."""
+    """Identify the team by its default project, because no Pulumi function returns the team.
+
+    Each team has one default project.
+    """
     project = one(r"\b403\b", do.get_project)
     return f"project {project.id}" if project else ""
 
@@ -133,7 +136,7 @@ def _volumes(cloud: Cloud, spec: ClusterSpec, tagged: int, droplets: Any) -> lis
 
 
 def _balancers(spec: ClusterSpec, vpc: Any, droplets: set[int]) -> Iterator[Found]:
-    """List the load balancers in the cluster's network. A region's default network also gets those of everybody else."""
+    """List the load balancers in the cluster's network. A region's default network also holds unrelated load balancers."""
     texts = [text for project in do.get_projects().projects for text in project.resources or ()]
     for text in sorted(text for text in texts if text.startswith("do:loadbalancer:")):
         item = one(NOTHING, do.get_load_balancer, id=text.rsplit(":", 1)[1])
@@ -168,7 +171,10 @@ def _size(item: Any) -> Size:
 
 
 def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
-    """Name -> id. `debian-12` is the slug `debian-12-x64`; a custom image or snapshot has its name or id."""
+    """Yield each image name with its id.
+
+    `debian-12` matches the slug `debian-12-x64`; custom images and snapshots match by name or id.
+    """
     images = do.get_images().images if names else []
     for name in names:
         public = (item for item in images if item.slug in (name, f"{name.replace('.', '-')}-x64"))

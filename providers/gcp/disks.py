@@ -1,4 +1,4 @@
-"""Enlarges boot disks through Compute Engine's API: the plugin would replace the instance (terraform-provider-google#12124)."""
+"""Enlarges boot disks through Compute Engine's API, as Pulumi would replace the instance (terraform-provider-google#12124)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _POLLS = 60
 
 
 def grow_boot_disk(instance: LiveResource, size: int, reader: CloudReader) -> None:
-    """Resize the disk while the instance runs, and wait for that. Google refuses to shrink one. Raises LookupError."""
+    """Enlarge the boot disk of a running instance, and wait until done. Google refuses to shrink a disk. Raises LookupError."""
     api = reader.endpoint(_API, "GOOGLE_COMPUTE_CUSTOM_ENDPOINT")
     token = reader.ask(lambda: organizations.get_client_config().access_token)
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}

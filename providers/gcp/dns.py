@@ -1,4 +1,4 @@
-"""The API's name in Google Cloud DNS. Record sets have no labels."""
+"""Declares the API's DNS name in Google Cloud DNS. Record sets have no labels."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.api import Listed, NamePlan, owning
 
 
 def records(plan: NamePlan) -> None:
-    """One record set per name and type."""
+    """Declare one record set per name and type."""
     zone = _zone(plan)
     for entry in plan.entries():
         about = {"type": entry.type, "ttl": plan.ttl, "rrdatas": [*entry.written]}
@@ -19,7 +19,7 @@ def records(plan: NamePlan) -> None:
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:
-    """All record sets of both names."""
+    """List all existing record sets for the two DNS names in `plan`."""
     zone = _zone(plan)
     for name in plan.names:
         for item in dns.get_record_sets(managed_zone=zone, name=f"{name}.").rrsets:
@@ -28,7 +28,7 @@ def listed(plan: NamePlan) -> Iterator[Listed]:
 
 
 def _zone(plan: NamePlan) -> str:
-    """Find the managed zone, which has its own name. Raises LookupError."""
+    """Return the name of the managed zone, which differs from the zone's DNS name. Raises LookupError."""
     for zone in dns.get_managed_zones().managed_zones:
         if zone.dns_name == f"{plan.zone}." and zone.visibility == "public":
             return str(zone.name)

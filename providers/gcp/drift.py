@@ -23,7 +23,7 @@ _OF_CONTROLLERS = ("k8s-", "k8s2-", "gke-")  # how the names of Kubernetes' own 
 
 
 def attach_disks(live: LiveStack) -> Corrections:
-    """Attach a node's own disks again, and keep those that a CSI driver has attached."""
+    """Return the corrections that reattach each node's own disks and keep the disks that a CSI driver has attached."""
     corrections = {}
     for server in live.plan.servers:
         if server.name not in live.resources:
@@ -39,7 +39,7 @@ def attach_disks(live: LiveStack) -> Corrections:
 
 
 def list_candidates() -> dict[str, str]:
-    """List the project's rules and routes with their descriptions, without generated ones. The index is some minutes behind."""
+    """List the project's rules and routes with descriptions, except generated ones. The asset index lags by some minutes."""
     scope = f"projects/{organizations.get_client_config().project}"
     types = [f"compute.googleapis.com/{kind}" for kind in ("Firewall", "ForwardingRule", "Route")]
     return {
@@ -50,7 +50,7 @@ def list_candidates() -> dict[str, str]:
 
 
 def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule | Addition]:
-    """Read the listed rules, because the index does not tell their network."""
+    """Find added firewall rules that allow traffic to nodes. Each rule is read, because the asset index omits its network."""
     network = live.resources.get("network")
     if network is None:
         return list(_find_overriding_rules(live, reader))
@@ -69,7 +69,7 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule | A
 
 
 def _find_overriding_rules(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
-    """Find the rules of an existing VPC that come before sloth's denial. They are its owner's, and never deleted."""
+    """Find the rules of an existing VPC that override sloth's deny rule. They belong to the VPC's owner and are never deleted."""
     networks = {_path(own.properties["network"]) for own in live.of_kind("Firewall")}
     if not live.plan.existing or "spread" not in live.resources:  # the first stack has the rules
         return
@@ -94,7 +94,7 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
 
 
 def _candidates(live: LiveStack, collection: str) -> list[str]:
-    """Select what is in no stack of this cluster, and not marked by a cluster of another name."""
+    """Select the resources in `collection` that are in no stack of this cluster and are not tagged by another cluster."""
     own = {resource.id for resource in live.resources.values()}
     mark = f"{CLUSTER_TAG}={live.plan.cluster}"
     return [

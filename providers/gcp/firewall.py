@@ -20,7 +20,7 @@ _EFFECT = [
 
 
 def node_tag(plan: CloudPlan, *, target: bool = False) -> str:
-    """Name the network tag of nodes, or of those that are targets of gcp-ccm. With the id, no neighbour has it by chance."""
+    """Return the network tag of nodes, or of gcp-ccm's target nodes. The cluster's id keeps other hosts from having the tag."""
     tag = f"sloth-{plan.cluster_id or plan.cluster}"
     return f"{tag}-target" if target else tag
 
@@ -30,7 +30,7 @@ def node_tags(plan: CloudPlan) -> list[str]:
 
 
 def allow(plan: CloudPlan, part: str, network: Any, port: int, protocol: str = "tcp", **sources: Sequence[str]) -> None:
-    """Declare a rule that admits `source_ranges` or `source_tags` to a port of all nodes."""
+    """Declare a rule that allows `source_ranges` or `source_tags` to reach a port on all nodes."""
     scope = {"priority": ALLOW, "target_tags": node_tags(plan)} if plan.existing else {}
     _rule(plan, part, network, allows=[{"protocol": protocol, "ports": [str(port)]}], **sources, **scope)
 

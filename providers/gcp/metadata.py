@@ -1,4 +1,4 @@
-"""The metadata that closes an instance, and which keys of others may stand beside it."""
+"""Defines the metadata that blocks other logins to an instance, and finds the harmless metadata keys that others have added."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _OPENING = re.compile(r"ssh-keys|sshKeys|(startup|shutdown|graceful-shutdown)-sc
 
 
 def find_added_keys(live: LiveStack, reader: CloudReader) -> dict[str, list[str]]:
-    """Name the keys that others have added, for each instance that is still closed."""
+    """List the metadata keys that others have added, for each instance whose metadata still blocks other logins."""
     questions = {name: partial(_read, server.id) for name, server in live.resources.items()}
     found = reader.ask(lambda: answers(questions, "Error 404"))
     return {name: sorted(values.keys() - {*CLOSED, "user-data"}) for name, values in found.items() if _is_closed(values)}

@@ -13,7 +13,7 @@ _GIB_PER_CPU = {"standard": 4, "highmem": 8, "highcpu": 1}  # in the series belo
 
 
 def hourly(get: Callable[[str, str], Any], region: str, size: str) -> float | None:
-    """US dollars on demand, without discounts for sustained use."""
+    """Return the hourly on-demand price in US dollars, without sustained use discounts, or None if the price is unknown."""
     shape = re.fullmatch(r"(e2|n2d?|t2[ad])-(standard|highmem|highcpu)-(\d\d?)", size)
     if not shape:
         return None

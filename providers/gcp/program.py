@@ -29,7 +29,7 @@ _SCOPES = ["https://www.googleapis.com/auth/cloud-platform"]  # the account's ro
 
 
 def ground(plan: CloudPlan) -> Shared:
-    """VPC and subnet; Cloud NAT for private nodes."""
+    """Declare the VPC and the subnet, and Cloud NAT for private nodes."""
     if plan.existing:
         return _existing_ground(plan)
     net = compute.Network(**plan.called("network"), **_tag(plan), auto_create_subnetworks=False).id
@@ -48,21 +48,21 @@ def ground(plan: CloudPlan) -> Shared:
 
 
 def _existing_ground(plan: CloudPlan) -> Shared:
-    """Return plain ids: what is in no stack, the engine can neither change nor delete."""
+    """Return the existing network's ids as plain strings. Pulumi cannot change or delete a resource that is in no stack."""
     project = plan.existing.get("project") or plan.options.get("project") or organizations.get_client_config().project
     subnet = f"projects/{project}/regions/{PLUGIN.region(plan.location)}/subnetworks/{plan.existing['subnet']}"
     return {"network": f"projects/{project}/global/networks/{plan.existing['network']}", "subnet": subnet, "private": subnet}
 
 
 def _after(resource: pulumi.CustomResource, subnet: Any) -> Any:
-    """Make whatever uses the subnet wait for a resource."""
+    """Return `subnet` as an output that depends on `resource`, so that every user of the subnet waits for `resource`."""
     if pulumi.runtime.is_dry_run():  # one that must be recreated has no id yet, which would look like another subnet
         return subnet
     return pulumi.Output.all(subnet, resource.id).apply(lambda both: both[0])
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Also firewall rules and a placement policy."""
+    """Declare the network, the firewall rules and a placement policy."""
     shared = ground(plan)
     net, place = shared["network"], {"region": PLUGIN.region(plan.location), **_tag(plan)}
     # A VPC refuses by itself what no rule lets in. The subnet has IPv4 only: IPv6 sources cannot occur.
@@ -81,7 +81,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """An instance with its volumes and a fixed address, so that its peers find it after a restart."""
+    """Declare an instance with its volumes and a static address, so that its peers find the instance after a restart."""
     tags = labels(plan, server.name)
     asked, newest = plan.options.get("diskType", "pd-balanced"), re.match(_HYPERDISK_ONLY, server.size)
     like = {"type": "hyperdisk-balanced" if newest and asked.startswith("pd-") else asked, "labels": tags}
@@ -132,7 +132,7 @@ def make_address_labels(plan: CloudPlan, server: ServerPlan) -> dict[str, str]:
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """A passthrough load balancer: packets keep the client's address, so that the firewall's API rule still applies."""
+    """Declare a passthrough load balancer. It preserves the client's address, so the firewall's API rule still applies."""
     net, where = shared["network"], {"region": PLUGIN.region(plan.location)}
     zones = {item.name: item.location for item in plan.servers if item.name in plan.balance}
     members = {zone: [servers[name]["link"] for name in zones if zones[name] == zone] for zone in zones.values()}
@@ -173,12 +173,12 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
 
 
 def _tag(plan: CloudPlan) -> dict[str, Any]:
-    """Resources without labels have the tag as their description."""
+    """Return a description that contains the cluster's tag, for resources that have no labels."""
     return {"description": f"{CLUSTER_TAG}={plan.cluster}"}
 
 
 def labels(plan: CloudPlan, node: str = "") -> dict[str, str]:
-    """The tags as labels: lower-case letters, digits, `_` and `-`, at most 63; a key begins with a letter."""
+    """Convert the tags to labels of at most 63 lower-case letters, digits, `_` and `-`. A key begins with a letter."""
     words = {_word(key).lstrip("0123456789_-"): _word(value) for key, value in plan.tags(node).items()}
     return {key: value for key, value in words.items() if key}
 

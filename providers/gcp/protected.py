@@ -1,4 +1,4 @@
-"""Says how an owner lifts the deletion protection of an instance."""
+"""Builds the command with which a user turns off the deletion protection of an instance."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from sloth.api import LiveResource
 
 
 def describe_protection(path: str) -> str:
-    """Return the command for a protected instance."""
+    """Return the command that turns off the deletion protection of the instance at `path`."""
     _, project, _, zone, _, name = path.split("/")
     return f"gcloud compute instances update {name} --no-deletion-protection --project {project} --zone {zone}"
 

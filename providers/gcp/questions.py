@@ -1,4 +1,4 @@
-"""Queries Google Cloud for a cluster's resources and for the project's offer."""
+"""Queries Google Cloud for a cluster's resources and for the zones, sizes and images that the project can use."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _ABSENT = "Error 404|notFound|not found"
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """Results of the asset search, whose index is delayed, and addresses, which every machine has."""
+    """List the cluster's resources from the asset search, whose index lags, and from the addresses, which every machine has."""
     project, label = organizations.get_client_config().project, f"labels.sloth-cluster={spec.name}"
     hits = cloudasset.get_search_all_resources(scope=f"projects/{project}", query=label, asset_types=_TYPES).results
     nodes = {_path(hit.name): (hit.labels or {}).get("sloth-node", "") for hit in hits}
@@ -76,7 +76,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
 
 
 def find_neighbours(ours: Sequence[Found]) -> list[Found]:
-    """Find the other instances in these subnets. The index does not tell their network, so each in the region is read."""
+    """Find other instances in the cluster's subnets. Each instance in the region is read, as the asset index omits networks."""
     own = {item.id for item in ours}
     zones = tuple(
         item.id.partition("/subnetworks/")[0].replace("/regions/", "/zones/") + "-" for item in ours if item.kind == "subnet"
@@ -104,7 +104,10 @@ def _protect(server: Found) -> Found:
 
 
 def _cluster_id(item: Any, listed: str | None) -> str | None:
-    """Return the id in a resource's labels, else that from a list. A description has none: another one replaces a network."""
+    """Return the cluster id in a resource's labels, or else `listed`.
+
+    A description holds no id, because changing the description would replace a network.
+    """
     labels = getattr(item, "labels", None)
     return str(labels.get("sloth-id", "")) if labels else listed
 
@@ -115,7 +118,7 @@ def access_token() -> str:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """Zones and machine types of the requested regions, and images. No prices or quotas."""
+    """Return the zones and machine types of the requested regions, and the images. Prices and quotas are not included."""
     regions = frozenset(compute.get_regions().names)
     near = sorted({cloud.region(zone) for zone in wanted.locations} & regions)
     lists = answers({region: partial(compute.get_zones, region=region) for region in near})
@@ -169,13 +172,19 @@ def _found(path: str, node: str, machine: Machine | None, cluster_id: str | None
 
 
 def _ours(item: Any, cluster: str) -> bool:
-    """Names alone are not proof. The function returns neither labels nor description of addresses, which came from a list."""
+    """Return whether a resource has the cluster's tag, because a name alone is no proof.
+
+    Addresses always count: they came from a filtered list, and Pulumi returns neither their labels nor their description.
+    """
     marks = (getattr(item, "labels", None) or {}).get("sloth-cluster"), getattr(item, "description", None)
     return hasattr(item, "address_type") or marks[0] == cluster or marks[1] == f"{CLUSTER_TAG}={cluster}"
 
 
 def _question(path: str, cluster: str) -> Any:
-    """Query the resource of a path such as `projects/P/zones/Z/instances/I` or `projects/P/global/networks/N`."""
+    """Return a function that reads the resource at `path`.
+
+    Examples are `projects/P/zones/Z/instances/I` and `projects/P/global/networks/N`.
+    """
     _, project, scope, *place, collection, name = path.split("/")
     where = {scope.removesuffix("s"): place[0]} if place else {}
     more = {"network": f"{cluster}-network"} if collection == "routers" else {}
@@ -183,7 +192,7 @@ def _question(path: str, cluster: str) -> Any:
 
 
 def _image(name: str) -> Any:
-    """Query `PROJECT/FAMILY` (its newest image) or `projects/PROJECT/global/images/NAME`."""
+    """Return a function that looks up `PROJECT/FAMILY` (the family's newest image) or `projects/PROJECT/global/images/NAME`."""
     if name.startswith("projects/"):
         return partial(compute.get_image, project=name.split("/")[1], name=name.rpartition("/")[2])
     project, _, family = name.partition("/")

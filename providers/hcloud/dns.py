@@ -1,4 +1,4 @@
-"""The API's name in a Hetzner Cloud zone."""
+"""Declares the API's DNS name in a Hetzner Cloud zone."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .program import LABELS
 
 
 def records(plan: NamePlan) -> None:
-    """One record set per name and type, with the cluster's label."""
+    """Declare one record set per name and type, with the cluster's label."""
     for entry in plan.entries():
         values = [hcloud.ZoneRrsetRecordArgs(value=value, comment=plan.mark) for value in entry.written]
         about = {"type": entry.type, "ttl": plan.ttl, "labels": {LABELS[CLUSTER_TAG]: plan.cluster}}

@@ -16,13 +16,13 @@ _BALANCER = "hcloud:index/loadBalancer:LoadBalancer"
 
 
 def list_detached() -> set[str]:
-    """List the ids of volumes that no server has."""
+    """List the ids of the volumes that are attached to no server."""
     volumes = hcloud.get_volumes().volumes
     return {str(int(volume.id)) for volume in volumes or () if not volume.server_id}
 
 
 def find_detached(live: LiveStack) -> LiveValues:
-    """Find detached volumes, for which the plugin keeps the former server (internal/volume/resource.go)."""
+    """Find detached volumes, for which Pulumi still reports the former server (internal/volume/resource.go)."""
     servers = [server for server in live.plan.servers if server.name in live.resources]
     detached = [volume for server in servers for volume in live.volumes_of(server) if volume.id in live.answer]
     return {name: {"serverId": 0} for name, resource in live.resources.items() if resource in detached}
@@ -54,7 +54,7 @@ def _get(reader: CloudReader, kind: str, ident: str) -> Any:
 
 
 def get_json(reader: CloudReader, path: str) -> Any:
-    """Ask Hetzner's API. Raises LookupError."""
+    """Send a GET request to Hetzner's API, and return the parsed JSON. Raises LookupError."""
     url, headers = find_api(reader)
     return reader.get_json(f"{url}/{path}", headers)
 
@@ -66,7 +66,7 @@ def find_api(reader: CloudReader) -> tuple[str, dict[str, str]]:
 
 
 def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """List servers and balancers in the network or behind the firewall. The plugin's list of servers has no network ids."""
+    """List servers and load balancers in the network or behind the firewall. Pulumi's list of servers has no network ids."""
     networks = {int(item.id) for item in ours if item.kind == "network"}
     firewalls = {int(item.id) for item in ours if item.kind == "firewall"}
 

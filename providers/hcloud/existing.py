@@ -1,4 +1,4 @@
-"""Checks an existing network. No function of the SDK lists subnets or routes, so this asks the API itself."""
+"""Checks an existing network. Calls Hetzner's API directly, because no SDK function lists subnets or routes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The option `outbound`. With its first rule for outgoing traffic, a firewall at Hetzner blocks all that has none."""
+"""Implements the option `outbound`. Once a Hetzner firewall has an outgoing rule, it blocks all other outgoing traffic."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Outbound(NamedTuple):
 
 
 def outbound_rules(options: Mapping[str, Any], mesh_port: int) -> list[Outbound]:
-    """List what nodes need and what the spec adds, each port once; nothing if all is allowed."""
+    """List the outgoing rules that nodes need or the spec adds, with each port once. Empty if all outgoing traffic is allowed."""
     if "outbound" not in options:
         return []
     allowed = {key: set(ANYWHERE) for key in (*_NEEDED, ("udp", str(mesh_port)))}

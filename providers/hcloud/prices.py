@@ -11,7 +11,7 @@ API = "https://api.hetzner.cloud/v1"
 
 
 def price_list(get: Callable[[str, str], Any]) -> Catalogue:
-    """Monthly prices without tax."""
+    """Return the server types with their monthly prices, without tax."""
     sizes = {}
     for item in get(f"{API}/server_types?per_page=50", "HCLOUD_TOKEN")["server_types"]:
         gone = {each["name"] for each in item.get("locations", ()) if each.get("deprecation") or each.get("available") is False}

@@ -20,7 +20,7 @@ _PINNED = ["image", "user_data", "ssh_keys", "location", "placement_group_id"]
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Shared resources of the cluster."""
+    """Declare the resources that all nodes share: network, firewall, SSH key and placement group."""
     zone = PLUGIN.region(plan.location)  # `check` saw that all are of one zone
     subnets = _existing_network(plan) if plan.existing else _own_network(plan, zone)
     applied = pulumi.ResourceOptions(ignore_changes=["apply_tos"])  # servers attach themselves
@@ -42,13 +42,13 @@ def _own_network(plan: CloudPlan, zone: str) -> Shared:
 
 
 def _existing_network(plan: CloudPlan) -> Shared:
-    """Return plain ids: what is in no stack, the engine can neither change nor delete."""
+    """Return the existing network's ids as plain strings. Pulumi cannot change or delete a resource that is in no stack."""
     ident = int(hcloud.get_network(name=plan.existing["network"]).id)
     return {"network": str(ident), "subnet": f"{ident}-{plan.existing['subnet']}"}
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One server, its address in the network and its volumes."""
+    """Declare one server, its address in the private network and its volumes."""
     made = hcloud.Server(
         **_named(plan, server.name, server.name),
         server_type=server.size,
@@ -75,7 +75,10 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 
 
 def _where(server: ServerPlan, shared: Shared) -> dict[str, Any]:
-    """A new server must be in some network; Hetzner refuses a firewall for one without a public address."""
+    """Return a server's network and firewall arguments.
+
+    A new server must be in some network, and Hetzner rejects a firewall for a server without a public address.
+    """
     if server.public:
         kept = (
             [hcloud.ServerPublicNetArgs(ipv4_enabled=True, ipv6_enabled=True, ipv4=int(server.address.id))]
@@ -92,7 +95,7 @@ def _join(server: ServerPlan, shared: Shared, ident: Any) -> Any:
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443 over the private network, so that servers need no firewall rule for it."""
+    """Declare the API's load balancer for TCP 6443. It uses the private network, so servers need no firewall rule for it."""
     made = hcloud.LoadBalancer(**_named(plan, "api"), load_balancer_type="lb11", network_zone=shared["zone"])
     owning(made, defaults=["loadBalancerType"])
     ident = number(made.id)
@@ -108,7 +111,7 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
 
 
 def _rules(plan: CloudPlan) -> list[hcloud.FirewallRuleArgs]:
-    """Allowed traffic from the internet; the firewall blocks the rest, but does not filter the private network."""
+    """Return the rules for traffic from the internet. The firewall blocks the rest, but does not filter the private network."""
     return [
         hcloud.FirewallRuleArgs(
             direction="in",

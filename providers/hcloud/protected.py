@@ -1,4 +1,7 @@
-"""Says how an owner lifts a protection. The plugin would do so by itself (terraform-provider-hcloud, "Delete Protection")."""
+"""Builds the commands with which a user turns off a delete protection.
+
+Pulumi would otherwise turn the protection off by itself (terraform-provider-hcloud, "Delete Protection").
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _COMMANDS = {
 
 
 def describe_protection(token: str, item: Any) -> str:
-    """Return "" for an item of the survey that has none."""
+    """Return the command that turns off a resource's delete protection, or "" if the resource is unprotected."""
     return _lift(token, int(item.id)) if token in _COMMANDS and item.delete_protection else ""
 
 

@@ -1,4 +1,4 @@
-"""Queries Hetzner Cloud for a cluster's resources and for the project's offer."""
+"""Queries Hetzner Cloud for a cluster's resources and for the locations, sizes and images that the project can use."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ _PRIMARY_IP = "primaryIp:PrimaryIp"
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """All kinds, one query each. Resources of Kubernetes' controllers lack our label, but are attached to our servers."""
+    """List the cluster's resources, with one query per kind.
+
+    Resources of Kubernetes controllers lack sloth's label, but are attached to the cluster's servers.
+    """
     ours = f"{_CLUSTER}={spec.name}"
     servers = hcloud.get_servers(with_selector=ours).servers
     ids = {int(server.id) for server in servers}
@@ -106,7 +109,7 @@ def _found(
 
 
 def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:
-    """Describe a load balancer. One that the controller manager has put into the cluster's network is the cluster's."""
+    """Describe a load balancer. A load balancer that hcloud-ccm put into the cluster's network belongs to the cluster."""
     found = _found(cluster, "load balancer", "loadBalancer:LoadBalancer", item)
     if found.external and item.delete_protection:  # the controller manager leaves it too
         return replace(found, cluster_id=FOREIGN_ID, protection="")
@@ -152,7 +155,7 @@ def _machine(cloud: Cloud, item: Any, networks: list[Any]) -> Machine:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """All locations and server types; these functions return no prices or limits."""
+    """Return all locations, server types and images. Pulumi reports no prices or limits."""
     sizes = {item.name: _size(item) for item in hcloud.get_server_types().server_types}
     # An image's name has one id per architecture.
     arms = ["arm" if each == "arm64" else "x86" for each in wanted.architectures(sizes)]

@@ -1,4 +1,4 @@
-"""The API's name in a Linode domain. Each record is a separate resource, and duplicates are possible."""
+"""Declares the API's DNS name in a Linode domain. Each record is a separate resource, and duplicates are possible."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.api import Listed, NamePlan, one
 
 
 def records(plan: NamePlan) -> None:
-    """One record per value; the domain's own name is empty. Linode rounds the TTL to supported values."""
+    """Declare one record per value. The domain itself has an empty name. Linode rounds the TTL to supported values."""
     domain = linode.get_domain(domain=plan.zone).id
     for entry in plan.entries():
         for part, each in entry.each:
@@ -19,7 +19,10 @@ def records(plan: NamePlan) -> None:
 
 
 def listed(plan: NamePlan) -> Iterator[Listed]:
-    """The first record of each name. The function returns no more, so they are for display and cannot be imported."""
+    """List the first record of each name.
+
+    Pulumi returns no further records, so the result is for display and cannot be imported.
+    """
     domain = linode.get_domain(domain=plan.zone).id
     for name in plan.names:
         label = plan.label(name).strip("@")

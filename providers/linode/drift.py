@@ -43,7 +43,7 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
 
 
 def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
-    """List the addresses at the API's name."""
+    """List the addresses in the DNS records of the API's name."""
     for domain in list_all(reader, "domains"):
         if domain["domain"] == plan.zone:
             for record in list_all(reader, f"domains/{domain['id']}/records"):

@@ -14,14 +14,14 @@ _FILES = ("~/.config/linode", "~/.config/linode-cli")
 
 @dataclass(frozen=True)
 class Profile:
-    """A section of the file, as variables of the engine's plugin."""
+    """A profile in Linode's config file, converted to environment variables for Pulumi."""
 
     title: str
     variables: Mapping[str, Secret | str]
 
 
 def read_profile() -> Profile | None:
-    """Return the profile that the shell chooses; None without any. Raises CredentialsError."""
+    """Return the profile that the environment selects, or None if there are no profiles. Raises CredentialsError."""
     path = os.environ.get("LINODE_CONFIG") or next((name for name in _FILES if os.path.isfile(os.path.expanduser(name))), "")
     sections = _read_sections(path) if path else {}
     if not sections:

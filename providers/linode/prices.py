@@ -12,7 +12,7 @@ _NEEDED = frozenset({"Linodes", "VPCs", "Metadata", "Cloud Firewall"})
 
 
 def price_list(get: Callable[[str, str], Any]) -> Catalogue:
-    """Monthly prices without tax."""
+    """Return the Linode types with their monthly prices in US dollars, without tax."""
     regions = [item["id"] for item in get(f"{API}/regions?page_size=500", "")["data"] if _NEEDED.issubset(item["capabilities"])]
     sizes = {}
     for item in get(f"{API}/linode/types?page_size=500", "")["data"]:

@@ -17,13 +17,13 @@ _PINNED = ["image", "metadatas", "authorized_keys", "firewall_id", "swap_size", 
 
 
 def fit(text: str, limit: int = 32) -> str:
-    """Convert to a valid label without double dashes; replace the end of a long one with a digest."""
+    """Convert `text` to a valid label without double dashes. The end of a label longer than `limit` becomes a hash."""
     text = re.sub(r"-+", "-", text)
     return text if len(text) <= limit else f"{text[: limit - 7]}-{hashlib.sha256(text.encode()).hexdigest()[:6]}"
 
 
 def tag(key: str, value: str) -> str:
-    """`key:value` as a tag of 3 to 50 characters."""
+    """Format `key:value` as a valid tag of 3 to 50 characters."""
     return fit(re.sub(r"[^A-Za-z0-9:_-]", "-", f"{key}:{value}"), 50).ljust(3, "-")
 
 
@@ -33,7 +33,10 @@ def tags(plan: CloudPlan, node: str = "") -> list[str]:
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Shared resources. The SSH key is passed to each Linode as text, because key resources belong to a user."""
+    """Declare the resources that all nodes share.
+
+    Each Linode gets the SSH key as text, because key resources belong to a user.
+    """
     vpc = linode.Vpc(**_labelled(plan, "network", 64), region=plan.location)
     subnet = linode.VpcSubnet(**_labelled(plan, "subnet", 64), vpc_id=vpc.id.apply(int), ipv4=plan.network)
     shared = {"subnet": subnet.id, "firewall": _firewall(plan, "firewall", _inbound(plan)).id}
@@ -46,7 +49,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One Linode with a public and a VPC interface, and its volumes."""
+    """Declare one Linode with a public and a VPC interface, and its volumes."""
     apart = server.role == "control-plane" and "placement" in shared
     group = linode.InstancePlacementGroupArgs(id=number(shared["placement"])) if apart else None
     made = linode.Instance(
@@ -82,7 +85,7 @@ def _private(interfaces: Any) -> str:
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443 to the servers' addresses in the VPC."""
+    """Declare the API's load balancer, which forwards TCP 6443 to the servers' addresses in the VPC."""
     subnet, ours = number(shared["subnet"]), tags(plan)
     firewall = _firewall(plan, "balancer-firewall", [_rule(rule) for rule in plan.firewall_rules() if rule.name == "api"])
     vpc = linode.NodeBalancerVpcArgs(subnet_id=subnet)
@@ -109,7 +112,7 @@ def _firewall(plan: CloudPlan, name: str, rules: list[linode.FirewallInboundArgs
 
 
 def _inbound(plan: CloudPlan) -> list[linode.FirewallInboundArgs]:
-    """Allowed traffic from the internet and inside the VPC."""
+    """Return the rules for allowed traffic from the internet and from inside the VPC."""
     return [_rule(rule) for rule in (*plan.firewall_rules(), *plan.internal_rules())]
 
 

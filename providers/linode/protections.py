@@ -13,7 +13,7 @@ _PATHS = {"Instance": "linode/instances", "Volume": "volumes", "NodeBalancer": "
 
 
 def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """Yield the locked ones. Raises LookupError."""
+    """Yield the resources in `items` that are locked. Raises LookupError."""
     for kind, path in _PATHS.items():
         wanted = {item.id: item for item in items if item.token.endswith(f":{kind}")}
         for row in list_all(reader, path, version="v4beta") if wanted else ():

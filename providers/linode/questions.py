@@ -1,4 +1,4 @@
-"""Queries Linode for a cluster's resources and for the account's offer."""
+"""Queries Linode for a cluster's resources and for the regions, types and images that the account can use."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _OF_CLASS = {"gpu": "GPU Linodes", "premium": "Premium Plans", "accelerated": "N
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """All kinds, one query each."""
+    """List the cluster's resources, with one query per kind."""
     mark = tag(CLUSTER_TAG, spec.name)
     ours = [linode.GetInstancesFilterArgs(name="tags", values=[mark])]
     servers = linode.get_instances(filters=ours).instances
@@ -56,7 +56,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
 
 
 def _ports(spec: ClusterSpec, balancers: Iterable[Any]) -> Iterator[Found]:
-    """The API port of the cluster's load balancer, which has no tags and is deleted with it."""
+    """Find the API port of the cluster's load balancer. The port has no tags and is deleted with the load balancer."""
     for item in (item for item in balancers if item.label == fit(f"{spec.name}-balancer")):
         for port in linode.get_nodebalancer_configs(nodebalancer_id=item.id).nodebalancer_configs:
             if port.port == 6443:
@@ -66,7 +66,7 @@ def _ports(spec: ClusterSpec, balancers: Iterable[Any]) -> Iterator[Found]:
 
 
 def _names(cloud: Cloud, spec: ClusterSpec) -> dict[str, str]:
-    """Label -> full name of the spec's resources, because long labels are shortened."""
+    """Map the label of each resource in the spec to its full name, because long labels are shortened."""
     parts = ["firewall", "balancer", "balancer-firewall", "placement", *(disk for _, _, disk in cloud.disks(spec))]
     return {fit(f"{spec.name}-{part}"): f"{spec.name}-{part}" for part in parts}
 
@@ -102,7 +102,7 @@ def _server(cloud: Cloud, item: Any) -> Found:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """Regions with all required features, and types. Limits are unknown."""
+    """Return the regions that have all required features, the Linode types and the images. Limits are unknown."""
     regions = {item.id: {*item.capabilities} for item in linode.get_regions().regions if item.status == "ok"}
     fit_ones = {name: abilities for name, abilities in regions.items() if abilities >= _NEEDED}
     types = linode.get_instance_types().types
@@ -115,14 +115,17 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 
 
 def _size(item: Any, regions: dict[str, set[str]]) -> Size:
-    """A type counts as available if the region supports its class; no function reports sold-out types."""
+    """Describe a Linode type. It counts as available where the region supports its class, as nothing reports sold-out types."""
     needed = _OF_CLASS.get(item.class_, "Linodes")
     places = [name for name, abilities in regions.items() if needed in abilities]
     return Size(name=item.id, cpus=item.vcpus, memory=item.memory, locations=frozenset(places))
 
 
 def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
-    """Name -> id. `debian-12` is `linode/debian12`; a custom image has its label or id. Images need cloud-init."""
+    """Yield each image name with its id. `debian-12` matches `linode/debian12`, and a custom image matches by label or id.
+
+    Images need cloud-init.
+    """
     images = linode.get_images().images if names else []
     usable = [item for item in images if item.status == "available" and "cloud-init" in (item.capabilities or ())]
     for name in names:

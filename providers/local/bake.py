@@ -80,7 +80,7 @@ class Oven:
 
 
 def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Path]], *, key: str, report: Reporter) -> None:
-    """Build image `ref` from `base` with `goods`. The tag is set last. Raises MachinesError."""
+    """Build the image `ref` from `base` with the artifacts in `goods`. The tag is set last. Raises MachinesError."""
     sweep(docker)
     mode = probe_mode(docker, base)
     total = float(sum(artifact.size for artifact, _ in goods)) + 1
@@ -126,13 +126,13 @@ def _deliver(oven: Oven, goods: Sequence[tuple[Artifact, Path]], report: Reporte
 
 
 def probe_mode(docker: Docker, image: str) -> str:
-    """`privileged` if this engine supports such containers, else `capabilities`."""
+    """Return `privileged` if Docker can run privileged containers, else `capabilities`."""
     done = docker.attempt("run", "--rm", *run_options(PRIVILEGED), "--entrypoint", "true", image)
     return PRIVILEGED if done.returncode == 0 else CAPABILITIES
 
 
 def sweep(docker: Docker) -> None:
-    """Remove build containers of dead processes (one remains only if the engine itself was stopped meanwhile)."""
+    """Remove the build containers of dead processes. Such a container remains only if Docker itself was stopped meanwhile."""
     for row in docker.rows("ps", "--all", "--filter", f"label={_LABEL}", id=".ID", owner=f'(.Label "{_LABEL}")'):
         if row["owner"] and not _alive(row["owner"]):
             docker.attempt("rm", "--force", "--volumes", row["id"])

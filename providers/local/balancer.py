@@ -1,4 +1,4 @@
-"""One local address for the API of several control-plane nodes."""
+"""Provides one local address for the API of several control-plane nodes, through an HAProxy container."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _API = Forwarder(name="api", host=2, ports={labels.API: 6443})
 
 
 def balance(docker: Docker, spec: ClusterSpec, have: Sequence[Container], targets: Sequence[str]) -> str:
-    """`host:port` of the API over these nodes. A second call with the same targets changes nothing."""
+    """Return the API's `host:port` for the nodes in `targets`, balanced if there are several.
+
+    Repeating the call changes nothing.
+    """
     nodes = {container.node: container for container in have if container.node}
     lost = [name for name in targets if name not in nodes or not nodes[name].api]
     if lost or not targets:

@@ -50,7 +50,7 @@ def places(
     chosen: Sequence[Port],
     limited: Callable[[Mapping[str, Any]], Resources],
 ) -> dict[str, Place]:
-    """A free address and ports for each missing node, across all clusters. `limited` gives the limits of a pool's options."""
+    """Choose a free address and ports for each missing node, across all clusters. `limited` maps a pool's options to limits."""
     used = {container.address for container in have}
     ports = {port for container in listing(docker, labels.CLUSTER) for port in container.ports}
     ports.update(port.host_port for port in chosen)
@@ -79,7 +79,7 @@ def places(
 
 
 def create(docker: Docker, spec: ClusterSpec, request: MachineRequest, image: NodeImage, place: Place) -> None:
-    """Create, seed and start a container. If a port was taken meanwhile, retries with the next ones. Raises MachinesError."""
+    """Create, seed and start a container. If a port was taken meanwhile, retries with the next ports. Raises MachinesError."""
     for number, ports in enumerate(place.ports):
         container = docker.call("create", *_arguments(spec, request, image, place, ports))
         if isolation.is_isolated(spec):

@@ -88,13 +88,13 @@ class Docker:
             _end(process)
 
     def architecture(self) -> str:
-        """That of the engine, which is not this program's under emulation. Without an engine, this machine's."""
+        """Return Docker's architecture, which differs from sloth's under emulation. Without Docker, return this machine's."""
         with suppress(MachinesError):
             return hardware(self.call("version", "--format", "{{.Server.Arch}}", timeout=15))
         return hardware(os.uname().machine)
 
     def rows(self, *args: str, **fields: str) -> list[Mapping[str, Any]]:
-        """Rows of a listing subcommand with the given fields (name -> Go template expression)."""
+        """Run a listing subcommand, and return its rows. `fields` maps each field name to a Go template expression."""
         import json
 
         template = "{" + ",".join(f'"{name}":{{{{json {expression}}}}}' for name, expression in fields.items()) + "}"
@@ -102,7 +102,7 @@ class Docker:
 
 
 def failure(args: tuple[str, ...], stderr: str, summary: str = "") -> MachinesError:
-    """The error for a failed subcommand with this output."""
+    """Return the error for a Docker subcommand that failed with the output `stderr`."""
     text = stderr.strip()
     for words, code, cause in _CAUSES:
         if words in text.lower():
@@ -116,7 +116,10 @@ def failure(args: tuple[str, ...], stderr: str, summary: str = "") -> MachinesEr
 
 
 def _native() -> dict[str, str]:
-    """The environment without a default platform, which many set on Apple silicon: nodes must have the engine's own."""
+    """Return the environment without DOCKER_DEFAULT_PLATFORM, which is often set on Apple silicon.
+
+    Nodes must use Docker's native platform.
+    """
     return {name: value for name, value in os.environ.items() if name != "DOCKER_DEFAULT_PLATFORM"}
 
 
@@ -125,7 +128,7 @@ def _no_client() -> MachinesError:
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
-    """Close its stdin, wait 20 s, then kill it."""
+    """Close the process's stdin, wait up to 20 s for the process to exit, and then kill it."""
     if process.stdin and not process.stdin.closed:
         try:
             process.stdin.close()

@@ -1,4 +1,4 @@
-"""Recognises container engines in which nodes cannot work."""
+"""Detects Docker setups in which nodes cannot run: Podman, rootless Docker and userns-remap."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from .docker import Docker
 
 
 def unsupported(docker: Docker) -> MachinesError | None:
-    """Why this engine cannot run nodes. None if it can, or if it does not answer: other errors say that."""
+    """Return an error if this Docker cannot run nodes, else None. Other errors report a Docker that does not respond."""
     try:
         version = docker.attempt("version", timeout=15)
         # Its own client and its Docker socket both say "Podman Engine"; the podman-docker wrapper names it on stderr.
@@ -25,7 +25,7 @@ def unsupported(docker: Docker) -> MachinesError | None:
 
 
 def _without_context(output: bytes) -> bytes:
-    """A context's name is the user's own choice and says nothing about the engine."""
+    """Remove the context line from Docker's output. The user chooses the context's name, so it says nothing about Docker."""
     return b"\n".join(line for line in output.splitlines() if not line.strip().startswith(b"Context:"))
 
 

@@ -1,4 +1,4 @@
-"""Containers with HAProxy from the node image: fixed ports of 127.0.0.1 that lead to nodes."""
+"""Runs HAProxy containers from the node image, which forward fixed ports on 127.0.0.1 to nodes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _TRIES = 6  # each time with other ports; more than one run can want the same at
 
 @dataclass(frozen=True, kw_only=True)
 class Forwarder:
-    """What one of these containers is for."""
+    """The name, address and ports of an HAProxy container."""
 
     name: str
     host: int  # its address on the cluster's network
@@ -33,7 +33,7 @@ class Forwarder:
 def forward(
     docker: Docker, spec: ClusterSpec, what: Forwarder, own: Container | None, *, image: str, config: str
 ) -> tuple[int, ...]:
-    """Have it running with this configuration; return its ports of 127.0.0.1. A second call changes nothing."""
+    """Run the HAProxy container with `config`, and return its ports on 127.0.0.1. Repeating the call changes nothing."""
     if own and own.state in GONE:
         docker.call("rm", "--force", own.id)
         own = None
@@ -44,7 +44,7 @@ def forward(
 
 
 def _refresh(docker: Docker, own: Container, wanted: str) -> None:
-    """Update the targets of an existing load balancer; open connections to the others continue."""
+    """Update the targets of an existing load balancer, and start it. Open connections to the remaining targets continue."""
     if read_config(docker, own) != wanted:
         _put(docker, own.id, wanted)
         if own.state == "running":

@@ -23,7 +23,7 @@ from .profile import CAPABILITIES
 
 @dataclass(frozen=True)
 class NodeImage:
-    """The image for one delivery."""
+    """The node image for one set of artifacts."""
 
     docker: Docker
     emit: Emit
@@ -76,7 +76,7 @@ class NodeImage:
         return base
 
     def _file(self, artifact: Artifact) -> Path:
-        """The artifact in the local mirror, verified by its digest."""
+        """Return the artifact's path in the local mirror, after verifying its digest."""
         path = Path(self.delivery.local_path(artifact))
         if not self.delivery.store or not path.is_file():
             raise MachinesError(
@@ -101,7 +101,7 @@ class NodeImage:
         return str(labels.get(MODE, CAPABILITIES)) if labels else ""
 
     def _labels(self, ref: str) -> dict[str, Any] | None:
-        """Labels of an image (always including one of ours), or None if it does not exist."""
+        """Return an image's labels, or None if the image does not exist. The mapping is never empty."""
         done = self.docker.attempt("image", "inspect", "--format", "{{json .Config.Labels}}", ref)
         return {"": "", **(json.loads(done.stdout) or {})} if done.returncode == 0 else None
 
@@ -117,7 +117,7 @@ def packages_key() -> str:
 
 @cache
 def template_digest() -> str:
-    """Digest of everything else in templates/node."""
+    """Return the digest of the files in templates/node."""
     root = files("sloth.templates") / "node"
     return _digest(sorted([path, entry.read_text(encoding="utf-8")] for path, entry in tree(root)))
 

@@ -1,4 +1,4 @@
-"""Two ports of this machine for the cluster's ingress controller, also where containers' own addresses cannot be reached."""
+"""Forwards two local ports to the cluster's ingress controller, even where the containers' addresses are unreachable."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _INGRESS = Forwarder(name="ingress", host=3, ports={labels.HTTP: 8080, labels.HT
 
 
 def expose(docker: Docker, spec: ClusterSpec, have: Sequence[Container], targets: Sequence[str]) -> None:
-    """Forward to ports 80 and 443 of these nodes, or to nothing any more. A second call changes nothing."""
+    """Forward to ports 80 and 443 of the nodes in `targets`, or stop forwarding if there are none.
+
+    Repeating the call changes nothing.
+    """
     own = _own(have)
     nodes = {container.node: container for container in have if container.node in targets}
     if nodes:
@@ -28,7 +31,7 @@ def expose(docker: Docker, spec: ClusterSpec, have: Sequence[Container], targets
 
 
 def exposed(have: Sequence[Container]) -> Mapping[str, str]:
-    """`host:port` for `http` and `https`; empty if nothing forwards."""
+    """Return the local `host:port` for `http` and `https`. Empty if no forwarding container runs."""
     own = _own(have)
     if own is None or own.state != "running":
         return {}

@@ -1,4 +1,4 @@
-"""The option `isolated`: one node without a network. Connections can be made to it, and none from it.
+"""Implements the option `isolated`: a single node without a network, which accepts connections but cannot open any.
 
 The node has Docker's network `none`. Its SSH and API listen on sockets in a volume, which an HAProxy container publishes on
 127.0.0.1. No firewall is involved, so nothing in the node can switch one off: docs/decisions/0074-drill.md.
@@ -70,7 +70,7 @@ def is_isolated(spec: ClusterSpec) -> bool:
 
 
 def check(spec: ClusterSpec) -> Iterator[ConfigError]:
-    """Refuse what needs a network."""
+    """Reject the settings of an isolated cluster that need a network, and `entryCertificate` without `isolated`."""
     if not is_isolated(spec):
         if spec.providers.get("local", {}).get("entryCertificate"):
             yield _refuse_certificate("`entryCertificate` needs `isolated`")
@@ -109,7 +109,10 @@ def node_files(address: str) -> bytes:
 
 
 def open_entry(docker: Docker, spec: ClusterSpec, node: Container, have: Sequence[Container]) -> None:
-    """Publish the node's ports, and check that nothing leads out of it. Raises MachinesError."""
+    """Publish the node's ports through the entry container, and check that no traffic can leave the node.
+
+    Raises MachinesError.
+    """
     if node.networks != "none":
         raise _not_isolated(node, f"Docker has connected it to {node.networks}")
     address = str(ensure(docker, spec)[_ENTRY_HOST])
@@ -149,7 +152,7 @@ def _refuse_certificate(summary: str) -> ConfigError:
 
 
 def _entry_arguments(spec: ClusterSpec, node: Container, address: str) -> list[str]:
-    """The ports are in the node's labels, like those of any node."""
+    """Return the `docker create` arguments of the entry container. The ports come from the node's labels, as for any node."""
     marks = {labels.CLUSTER: spec.name, labels.NODE: "", labels.BALANCER: _ENTRY, labels.ADDRESS: address}
     return [
         *("--name", container_name(spec.name, _ENTRY), "--network", network_name(spec.name), "--ip", address),

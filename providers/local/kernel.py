@@ -1,4 +1,4 @@
-"""The engine's kernel, which all nodes share: loads the modules that they need, and finds out what kube-proxy can use."""
+"""Prepares Docker's kernel, which all nodes share: loads the required modules, and detects which mode kube-proxy can use."""
 
 from __future__ import annotations
 
@@ -55,13 +55,19 @@ def _probe(docker: Docker, image: str, mode: str) -> set[str]:
 
 
 def _load_by_engine(docker: Docker) -> None:
-    """Since 27.3, Docker loads br_netfilter only for a network like this one (moby: libnetwork/drivers/bridge)."""
+    """Make Docker load br_netfilter by creating a temporary network.
+
+    Since 27.3, Docker loads the module only for such a network (moby: libnetwork/drivers/bridge).
+    """
     docker.attempt("network", "create", "--opt", "com.docker.network.bridge.enable_icc=false", _NETWORK)
     docker.attempt("network", "rm", _NETWORK)
 
 
 def _load_by_modprobe(docker: Docker, image: str, mode: str) -> None:
-    """For older engines, and those that leave the firewall alone. Fails where modules are elsewhere, as on NixOS."""
+    """Load the modules with modprobe, for a Docker that is older or does not manage the firewall.
+
+    Fails if the modules are not in /lib/modules, as on NixOS.
+    """
     modules = "type=bind,src=/lib/modules,dst=/lib/modules,readonly"
     options = ("--rm", *run_options(mode), "--network", "none", "--mount", modules, "--entrypoint", "modprobe")
     docker.attempt("run", *options, image, "-a", *_MODULES)

@@ -53,17 +53,17 @@ class Container:
 
     @property
     def ports(self) -> tuple[int, ...]:
-        """Its ports on 127.0.0.1."""
+        """The container's ports on 127.0.0.1."""
         return tuple(filter(None, (self.ssh, self.api, self.http, self.https)))
 
 
 def container_name(cluster: str, node: str) -> str:
-    """Name of a node's container (`api`, `ingress` and `ports` for what forwards to them: no node has such a name)."""
+    """Return the name of a node's container. Forwarding containers use `api`, `ingress` and `ports`, which no node is named."""
     return f"sloth-{cluster}-{node}"
 
 
 def listing(docker: Docker, label: str) -> list[Container]:
-    """All containers with this label (`key` or `key=value`) by name, in one call."""
+    """List all containers with `label` (`key` or `key=value`), sorted by name, in one Docker call."""
     fields = {"cluster": CLUSTER, "node": NODE, "balancer": BALANCER, "role": ROLE, "address": ADDRESS}
     fields |= {"image": IMAGE, "cgroup": CGROUP, "mode": MODE, "proxy_mode": PROXY_MODE}
     fields |= {"pool": POOL, "mounts": MOUNTS, "published": PUBLISHED, "requested": REQUESTED, "digest": DIGEST}

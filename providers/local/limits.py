@@ -33,7 +33,7 @@ _PERIOD = 100_000  # microseconds: the kernel's default for CPU quotas
 
 @dataclass(frozen=True)
 class Resources:
-    """Limits of a node, where 0 = none; or all that the engine has."""
+    """The CPU and memory limits of a node, where 0 means no limit, or the total resources of Docker."""
 
     millicpus: int = 0
     mebibytes: int = 0
@@ -42,7 +42,7 @@ class Resources:
         return bool(self.millicpus or self.mebibytes)
 
     def within(self, engine: Resources) -> Resources:
-        """These limits on that engine. A spec also works on a smaller machine."""
+        """Return the limits, capped at Docker's resources in `engine`, so that a spec also works on a smaller machine."""
         return Resources(min(self.millicpus, engine.millicpus), min(self.mebibytes, engine.mebibytes))
 
     def __str__(self) -> str:
@@ -74,7 +74,7 @@ def engine_resources(docker: Docker) -> Resources:
 
 
 def current(docker: Docker, containers: Sequence[str]) -> list[Resources]:
-    """The limits in the form that sloth sets. One that was set by hand with `docker update --cpus` is not among them."""
+    """Read the containers' limits in the form that sloth sets. A limit from a manual `docker update --cpus` is not included."""
     fields = {name: f".HostConfig.{name}" for name in ("CpuQuota", "Memory", "MemorySwap")}
     return [
         Resources(max(row["CpuQuota"], 0) * 1000 // _PERIOD, row["Memory"] // _MIB if row["Memory"] == row["MemorySwap"] else 0)
@@ -94,6 +94,6 @@ def docker_options(wanted: Resources, have: Resources, engine: Resources) -> lis
 
 
 def reserved(limits: Resources, engine: Resources) -> dict[str, str]:
-    """The kubelet's `systemReserved`. It sees the whole machine, so all beyond the limits is reserved."""
+    """Return the kubelet's `systemReserved`. The kubelet sees the whole machine, so everything beyond the limits is reserved."""
     cpu = {"cpu": f"{engine.millicpus - limits.millicpus}m"} if limits.millicpus else {}
     return cpu | ({"memory": f"{engine.mebibytes - limits.mebibytes}Mi"} if limits.mebibytes else {})

@@ -1,4 +1,4 @@
-"""Docker keeps its networks apart, so two linked local clusters get a further one, for WireGuard between their nodes."""
+"""Gives two linked local clusters a shared Docker network for WireGuard, because Docker isolates networks from each other."""
 
 from __future__ import annotations
 
@@ -32,25 +32,25 @@ def _filters(*clusters: str) -> list[str]:
 
 
 def _address(docker: Docker, node: Container, other: str) -> str:
-    """A fixed one, which lasts through restarts."""
+    """Return the node's address in the network shared with `other`. The address is fixed, so it survives restarts."""
     place = int(IPv4Address(node.address)) % _HALF + (_HALF if node.cluster > other else 0)
     return "".join(str(subnet[place]) for subnet in network.subnets(docker, *_filters(node.cluster, other)))
 
 
 def addresses(docker: Docker, node: Container) -> dict[str, str]:
-    """Linked cluster -> the node's address for it."""
+    """Map each linked cluster to the node's address in the network shared with that cluster."""
     return {other: _address(docker, node, other) for other in sorted(_linked(node))}
 
 
 def changes(docker: Docker, spec: ClusterSpec, nodes: Sequence[Container]) -> list[tuple[Container, str, bool]]:
-    """Node, other cluster, and whether the node joins or leaves their network."""
+    """List the pending link changes, each as the node, the other cluster, and whether the node joins or leaves their network."""
     wanted = {link.cluster for link in spec.mesh.links if not link.file}
     local = {name for name in wanted if docker.call("network", "ls", "--quiet", "--filter", f"label={CLUSTER}={name}").strip()}
     return [(node, other, other in local) for node in nodes for other in sorted(local ^ _linked(node))]
 
 
 def follow(docker: Docker, spec: ClusterSpec, nodes: Sequence[Container]) -> bool:
-    """Connect and disconnect the nodes. Returns whether one changed."""
+    """Connect the nodes to the link networks in the spec, and disconnect them from the others. Returns whether a node changed."""
     todo = changes(docker, spec, nodes)
     if not todo:
         return False
@@ -74,13 +74,13 @@ def _join(docker: Docker, spec: ClusterSpec, node: Container, other: str) -> Non
 
 
 def remove_unused(docker: Docker, cluster: str) -> None:
-    """The last of the two clusters removes their network."""
+    """Remove the cluster's unused link networks. Of two linked clusters, the last to leave removes their network."""
     with _alone():
         _remove_unused(docker, cluster)
 
 
 def _remove_unused(docker: Docker, cluster: str) -> None:
-    """Docker itself would not mind a container that is stopped."""
+    """Remove the link networks that no container uses. Docker itself would remove the network of a stopped container."""
     for line in docker.call("network", "ls", *_filters(cluster), "--format", "{{.ID}} {{.Name}}").splitlines():
         ident, name = line.split()
         if not docker.call("ps", "--all", "--quiet", "--filter", f"network={name}").strip():
@@ -88,5 +88,8 @@ def _remove_unused(docker: Docker, cluster: str) -> None:
 
 
 def _alone() -> AbstractContextManager[None]:
-    """Both clusters may run `up` at once, and Docker before version 25 then creates two networks with one name."""
+    """Lock the link networks.
+
+    Both clusters may run `up` at once, and Docker before 25 would create two networks with one name.
+    """
     return hold_flock(cache_folder() / "links.lock")

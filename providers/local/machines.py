@@ -56,7 +56,7 @@ class LocalMachines(Machines):
     def preflight(
         self, new: Sequence[str], known: Mapping[str, Mapping[str, Any]], inherited: Mapping[str, str]
     ) -> Mapping[str, Mapping[str, Any]]:
-        """Nothing is placed. A missing folder must show before a node is deleted for the sake of its mount."""
+        """Check that mounted directories exist, before a node is deleted to change its mounts. Containers need no placement."""
         for pool in self.spec.pools:
             if pool.provider == "local" and pool.most:
                 mounts.require_sources(f"pool {pool.name}", mounts.mounts_of(pool.options))
@@ -96,7 +96,10 @@ class LocalMachines(Machines):
         return [*found, *(f"network {name}" for name in self._labelled("network")), *self._describe_volumes()]
 
     def _describe_volumes(self) -> list[str]:
-        """Their names are 64 random digits, which are of use only for one without a container."""
+        """Describe the cluster's volumes by container.
+
+        A volume's name of 64 random digits is shown only if it has no container.
+        """
         volumes, found = set(self._labelled("volume")), []
         words = ("ps", "--all", "--no-trunc", "--filter", f"label={CLUSTER}={self.spec.name}")
         for row in self.docker.rows(*words, name=".Names", mounts=".Mounts") if volumes else ():
@@ -106,37 +109,37 @@ class LocalMachines(Machines):
         return [*sorted(found), *(f"volume {name}" for name in sorted(volumes))]
 
     def balance(self, targets: Sequence[str]) -> str:
-        """One control-plane node: its own published port. More: an HAProxy container in front of them."""
+        """Return the API's address: the published port of a single control-plane node, or of an HAProxy container for several."""
         containers = self._listed.pop() if self._listed else self._containers()
         return balancer.balance(self.docker, self.spec, containers, targets)
 
     def expose(self, targets: Sequence[str]) -> None:
-        """An HAProxy container in front of ports 80 and 443 of the nodes, which may come and go."""
+        """Run an HAProxy container that forwards to ports 80 and 443 of the nodes in `targets`, which may change."""
         self._listed[:] = [self._containers()]
         ingress.expose(self.docker, self.spec, self._listed[0], () if isolation.is_isolated(self.spec) else targets)
 
     def exposed(self) -> Mapping[str, str]:
-        """Its ports, or those that the spec has chosen for the same."""
+        """Return the ingress's local addresses: the HAProxy container's ports, or the ports that the spec chooses instead."""
         containers = self._containers()
         automatic = ingress.exposed(containers)
         return {**automatic, **published.ingress_addresses(containers)} if automatic else {}
 
     def forward(self, mesh_addresses: Mapping[str, str]) -> None:
-        """An HAProxy container for the ports that the spec chooses."""
+        """Run an HAProxy container that publishes the ports that the spec chooses."""
         containers = self._listed[0] if self._listed else self._containers()
         if published.publish(self.docker, self.spec, containers, mesh_addresses, published.requested_ports(containers)):
             detail = ", ".join(map(str, [*published.ports_of(self.spec), *published.requested_ports(containers)])) or "closed"
             self.emit(Event(kind="machine", title="ports", detail=detail, changed=True))
 
     def open_port(self, node_port: int | None, mesh_addresses: Mapping[str, str]) -> str:
-        """One more port of the same container, whose label remembers it."""
+        """Publish one more port through the HAProxy container for the spec's ports. The container's label stores the port."""
         containers = self._containers()
         ports = [published.choose_port(self.spec, containers, node_port)] if node_port else []
         published.publish(self.docker, self.spec, containers, mesh_addresses, ports)
         return "".join(port.endpoint for port in ports)
 
     def preview(self, wanted: Sequence[MachineRequest], leaving: Sequence[str]) -> Sequence[MachineChange]:
-        """Changes of limits and ports; machines themselves follow from the survey."""
+        """List the changes of limits, networks and ports. Changes of the machines themselves are derived from `survey`."""
         containers = self._containers()
         self._check(wanted, containers)
         change = partial(MachineChange, provider="local")
@@ -194,7 +197,7 @@ class LocalMachines(Machines):
     def _changed_limits(
         self, wanted: Sequence[MachineRequest], have: Mapping[str, Container]
     ) -> list[tuple[Container, Resources, Resources]]:
-        """Existing nodes whose limits differ: each with those that it has, and those of the spec."""
+        """List the existing nodes whose limits differ from the spec, each with its current limits and the spec's limits."""
         asked = {have[request.name]: self._limits(request.options) for request in wanted if request.name in have}
         found = limits.current(self.docker, [node.id for node in asked]) if asked else []
         return [(node, before, after) for (node, after), before in zip(asked.items(), found, strict=True) if before != after]

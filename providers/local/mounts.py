@@ -1,4 +1,4 @@
-"""Folders of this machine in nodes: `mounts` of a pool."""
+"""Mounts directories of this machine into nodes, as set in a pool's `mounts`."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def check(pool: PoolSpec) -> Iterator[ConfigError]:
 
 
 def require_sources(node: str, mounts: Sequence[Mount]) -> None:
-    """Raise MachinesError for a missing folder. Creating it would hide a typing error or a disk that is not mounted."""
+    """Raise MachinesError if a host path is missing. Creating the path would hide a typing error or an unmounted disk."""
     for mount in mounts:
         if not os.path.exists(mount.host_path):
             raise MachinesError(
@@ -111,7 +111,7 @@ def from_label(label: str) -> list[Mount]:
 
 
 def difference(have: Sequence[Mount], wanted: Sequence[Mount]) -> str:
-    """How a node's mounts differ from the spec's; "" if they do not."""
+    """Describe how a node's mounts differ from the spec's mounts, or return "" if they are equal."""
     if have == wanted:
         return ""
     return f"mounts: it has {', '.join(map(str, have)) or 'none'}; the spec has {', '.join(map(str, wanted)) or 'none'}"

@@ -33,7 +33,7 @@ def ensure(docker: Docker, spec: ClusterSpec) -> IPv4Network:
 
 
 def create(docker: Docker, spec: ClusterSpec, name: str, *options: str, fixed: str = "") -> IPv4Network:
-    """Create a network with a free subnet, or with the `fixed` one; return that. Raises MachinesError."""
+    """Create a network with a free subnet or with the subnet `fixed`, and return the subnet. Raises MachinesError."""
     taken = [*subnets(docker), *host_routes(), *_networks_of(spec)]
     mtu = _mtu_options(docker)
     for subnet in [IPv4Network(fixed)] if fixed else candidates(spec.name, taken):
@@ -104,7 +104,7 @@ def host_routes() -> list[IPv4Network]:
 
 
 def _mtu_options(docker: Docker) -> tuple[str, ...]:
-    """The engine's `mtu`, which users lower for a VPN. Docker applies it only to its default network."""
+    """Return the options that copy Docker's `mtu`, which users lower for a VPN. Docker applies it only to its default network."""
     done = docker.attempt("network", "inspect", "--format", f'{{{{index .Options "{_MTU}"}}}}', "bridge")
     mtu = done.stdout.decode(errors="replace").strip()
     return ("--opt", f"{_MTU}={mtu}") if mtu.isdigit() else ()

@@ -55,7 +55,7 @@ def build(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
 
 
 def registry_reachable(docker: Docker) -> bool:
-    """Whether the engine may get the base image: it exists, or a registry, mirror or proxy is reachable."""
+    """Return whether Docker can get the base image: the image exists locally, or a registry, mirror or proxy is reachable."""
     if docker.attempt("image", "inspect", "--format", "{{.Id}}", f"debian:{RELEASE}-slim").returncode == 0:
         return True
     ways = docker.call("info", "--format", '{{with .RegistryConfig}}{{join .Mirrors " "}}{{end}}{{.HTTPSProxy}}')

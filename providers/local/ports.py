@@ -29,7 +29,10 @@ def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
 
 
 def is_in_use(address: str, port: int, protocol: str = "tcp") -> bool:
-    """Whether a program has it. Docker can bind ports below 1024 that this user cannot."""
+    """Return whether a program uses the port.
+
+    A port below 1024 that this user cannot bind counts as free, as Docker can bind it.
+    """
     with socket.socket(socket.AF_INET, socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM) as probe:
         if protocol == "tcp":  # with UDP, the option would share the port with its owner
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,4 +1,4 @@
-"""Settings that let a container work as a machine, and those that Kubernetes needs."""
+"""Defines the settings that let a container act as a machine and run Kubernetes."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _KUBELET_CGROUP_V1: dict[str, Any] = {"cgroupDriver": "cgroupfs", "failCgroupV1"
 
 
 def can_measure_storage(storage_driver: str) -> bool:
-    """Return whether a kubelet can measure a node's root file system with this storage driver of the engine.
+    """Return whether a kubelet can measure a node's root file system with this Docker storage driver.
 
     With the others cAdvisor needs the machine's block devices or programs, and the kubelet would not start without them.
     """
@@ -60,7 +60,7 @@ def profile(
     reserved: Mapping[str, str] | None = None,
     ephemeral_storage: bool = True,
 ) -> Profile:
-    """The profile for an engine with this cgroup version (`1` or `2`)."""
+    """Return the node profile for a Docker that uses the cgroup version `cgroup` (`1` or `2`)."""
     kubelet = {**_KUBELET, **(_KUBELET_CGROUP_V1 if cgroup == "1" else {}), **({"systemReserved": reserved} if reserved else {})}
     kubelet["localStorageCapacityIsolation"] = ephemeral_storage
     return Profile(

@@ -1,4 +1,4 @@
-"""Ports of this machine that the spec chooses: `ports` of the provider. One container forwards them.
+"""Publishes the local ports that the spec lists in the provider's `ports`, through a single forwarding container.
 
 HAProxy leads TCP to all nodes. It has no UDP, which the kernel translates to the first node.
 Nodes publish none of them, so they can change without a new node.
@@ -80,7 +80,7 @@ class Port:
 
     @property
     def row(self) -> tuple[Any, ...]:
-        """Its fields in labels and digests. Existing containers name no protocol, and must not look outdated."""
+        """The port's fields for labels and digests. TCP is omitted, so that existing containers do not look outdated."""
         return astuple(self)[:3] if self.protocol == "tcp" else astuple(self)
 
     @property
@@ -102,7 +102,10 @@ def ports_of(spec: ClusterSpec) -> list[Port]:
 
 
 def check(spec: ClusterSpec) -> Iterator[ConfigError]:
-    """Refuse a port of this machine that is named twice. Ports come with the API's address, from the control plane's provider."""
+    """Reject a host port that is listed twice, and `ports` without a local control plane.
+
+    The control plane's provider publishes the ports together with the API's address.
+    """
     ports = ports_of(spec)
     if ports and any(pool.role == "control-plane" and pool.provider != "local" for pool in spec.pools):
         yield ConfigError(
@@ -126,7 +129,7 @@ def own_container(have: Sequence[Container]) -> Container | None:
 
 
 def open_ports(have: Sequence[Container]) -> list[Port]:
-    """Those that are forwarded now."""
+    """List the spec's ports that are currently forwarded."""
     own = own_container(have)
     return from_label(own.published) if own and own.state == "running" else []
 
@@ -142,7 +145,7 @@ def ingress_addresses(have: Sequence[Container]) -> dict[str, str]:
 
 
 def require_free(spec: ClusterSpec, have: Sequence[Container]) -> None:
-    """Raise MachinesError if another program has one of the ports."""
+    """Raise MachinesError if another program uses one of the spec's ports."""
     ours = {port.socket for port in open_ports(have)}
     ours |= {port.socket for port in requested_ports(have) if port in ports_of(spec)}
     for port in ports_of(spec):
@@ -155,13 +158,13 @@ def require_free(spec: ClusterSpec, have: Sequence[Container]) -> None:
 
 
 def requested_ports(have: Sequence[Container]) -> list[Port]:
-    """What a command has opened beside the spec's ports."""
+    """List the ports that a command has opened in addition to the spec's ports."""
     own = own_container(have)
     return from_label(own.requested) if own else []
 
 
 def choose_port(spec: ClusterSpec, have: Sequence[Container], node_port: int) -> Port:
-    """The spec's port for that port of the nodes, else the one that was requested before, else a free one."""
+    """Choose the host port for `node_port`: the spec's port, else the previously requested port, else a free port."""
     if chosen := next((port for port in ports_of(spec) if port.target == str(node_port)), None):
         return chosen
     taken = {port for container in have for port in container.ports} | {port.host_port for port in ports_of(spec)}
@@ -172,7 +175,7 @@ def choose_port(spec: ClusterSpec, have: Sequence[Container], node_port: int) ->
 def publish(
     docker: Docker, spec: ClusterSpec, have: Sequence[Container], mesh_addresses: Mapping[str, str], requested: Sequence[Port]
 ) -> bool:
-    """Forward the spec's ports and the requested ones to these nodes (name -> mesh address); return whether anything changed."""
+    """Forward the spec's ports and `requested` to the nodes in `mesh_addresses`. Returns whether anything changed."""
     requested = [port for port in requested if port not in ports_of(spec)]
     own, ports = own_container(have), [*ports_of(spec), *requested]
     nodes = [container for container in have if container.node in mesh_addresses]
@@ -195,7 +198,10 @@ def publish(
 
 
 def _files(ports: Sequence[Port], gateways: Mapping[str, str]) -> dict[str, str]:
-    """NodePorts answer only on a node's mesh address, so each gets a route through the node's container."""
+    """Render the forwarding container's files.
+
+    NodePorts respond only on a node's mesh address, so each mesh address gets a route through the node's container.
+    """
     sections = [
         f"listen port-{port}\n    bind :{port}\n" + "".join(f"    server {each} {each}:{port}\n" for each in sorted(gateways))
         for port in sorted({port.node_port for port in ports if port.protocol == "tcp"})

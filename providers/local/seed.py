@@ -13,7 +13,10 @@ FOLDER = "var/lib/cloud/seed/nocloud"
 
 
 def seed(request: MachineRequest, container_id: str) -> bytes:
-    """user-data and meta-data, mode 0600. The instance id is the container's, so that cloud-init runs once per container."""
+    """Return a tar with user-data and meta-data, mode 0600.
+
+    The instance id is the container's id, so that cloud-init runs once per container.
+    """
     # `local`: keys and users are set in cloud-init's first stage, so sshd starts sooner.
     meta = {"instance-id": container_id, "local-hostname": request.name, "dsmode": "local"}
     return archive(

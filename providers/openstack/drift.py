@@ -1,4 +1,4 @@
-"""Drift at an OpenStack cloud: security groups of ports, and what was added to the group, router, load balancer and name."""
+"""Detects drift on OpenStack: the ports' security groups, and additions to the security group, router, load balancer and DNS."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ _OF_CONTROLLER = "lb-sg-"  # how the names of the controller manager's groups be
 
 
 def ask_scope() -> Any:
-    """Ask for the plugin's own token and the catalogue of services."""
+    """Return Pulumi's own Keystone token and the service catalogue."""
     return identity.get_auth_scope(name="sloth", set_token_id=True)
 
 
 def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
-    """List the group's incoming rules at the network service itself, because no function of the plugin does."""
+    """List the incoming rules that others added to the security group. Calls Neutron directly, as Pulumi has no such function."""
     group = live.resources.get("firewall")
     if group is None:
         return []
@@ -36,7 +36,7 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
 
 
 def find_detached_groups(live: LiveStack) -> LiveValues:
-    """Find ports without the cluster's group. The plugin reads groups only into `allSecurityGroupIds`."""
+    """Find ports that lack the cluster's security group. Pulumi reads groups only into `allSecurityGroupIds`."""
     hidden = {}
     for name, resource in live.resources.items():
         attached = resource.properties.get("allSecurityGroupIds") or []
@@ -46,7 +46,10 @@ def find_detached_groups(live: LiveStack) -> LiveValues:
 
 
 def secure_ports(live: LiveStack) -> Corrections:
-    """Switch port security on again. A port without it has no groups; one with groups is at a cloud without the switch."""
+    """Return the corrections that turn port security on again.
+
+    A port without port security has no groups, so a port with groups is in a cloud that lacks the setting.
+    """
     return {
         name: {"port_security_enabled": True}
         for name, port in live.resources.items()
@@ -57,7 +60,7 @@ def secure_ports(live: LiveStack) -> Corrections:
 
 
 def keep_order(live: LiveStack) -> Corrections:
-    """Declare the listener's networks in the cloud's own order, which the plugin would take for a change."""
+    """Declare the listener's allowed networks in the cloud's order, because Pulumi would treat another order as a change."""
     listener = live.resources.get("balancer-listener")
     present = (listener.properties.get("allowedCidrs") or []) if listener else []
     wanted = [cidr for rule in live.plan.firewall_rules() if rule.name == "api" for cidr in rule.v4]
@@ -67,7 +70,7 @@ def keep_order(live: LiveStack) -> Corrections:
 
 
 def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
-    """Find further groups of ports, routes, listeners and members."""
+    """Find the security groups of ports, routes, listeners and load balancer members that others have added."""
     yield from _further_groups(live, reader)
     for resource in live.of_kind("Router"):
         router = _get(reader, live.answer, "network", f"routers/{resource.id}")["router"]
@@ -99,7 +102,7 @@ def _further_groups(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
 
 
 def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
-    """List the addresses at the API's name."""
+    """List the addresses in the DNS records of the API's name."""
     scope = reader.ask(ask_scope)
     for zone in _get(reader, scope, "dns", f"zones?name={plan.zone}.")["zones"]:
         for records in _get(reader, scope, "dns", f"zones/{zone['id']}/recordsets?name={plan.host}.")["recordsets"]:

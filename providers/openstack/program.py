@@ -28,7 +28,7 @@ def metadata(plan: CloudPlan, node: str) -> dict[str, str]:
 
 
 def network(plan: CloudPlan) -> Shared:
-    """Shared resources of the cluster."""
+    """Declare the resources that all nodes share: network, subnet, router, key pair, security group and server group."""
     outside = networking.get_network_output(external=True, name=plan.options.get("externalNetwork"))
     net = networking.Network(**_named(plan, "network"))
     inside = {"network_id": net.id, "cidr": plan.network, "ip_version": 4, "dns_nameservers": plan.options.get("dnsServers")}
@@ -51,13 +51,13 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def _disk_zones() -> Shared:
-    """Availability zones for volumes, as one text; a cloud may not report them."""
+    """Return the availability zones for volumes as one space-separated string. Empty if the cloud does not report the zones."""
     zones = one(".", blockstorage.get_availability_zones_v3)
     return {"disk zones": " ".join(zones.names)} if zones and zones.names else {}
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One server, its port, public address and volumes."""
+    """Declare one server with its port, public address and volumes."""
     port = networking.Port(
         **_named(plan, f"{server.name}-port", server.name),
         network_id=shared["network"],
@@ -109,7 +109,7 @@ def _address(plan: CloudPlan, part: str, port: Any, shared: Shared, node: str = 
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443 with a public address."""
+    """Declare the API's load balancer for TCP 6443, with a public address."""
     subnet = shared["subnet"]
     made = loadbalancer.LoadBalancer(**_named(plan, "balancer"), vip_subnet_id=subnet)
     # An empty list would let in everybody; the address is of IPv4, and the list may hold nothing else.
@@ -129,7 +129,10 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
 
 
 def _rules(plan: CloudPlan) -> dict[str, dict[str, Any]]:
-    """Rules by name. The name follows from the content, so that a changed address list affects only the rules that differ."""
+    """Return the security group's rules by name.
+
+    A name is derived from the rule's content, so that a changed address list affects only the rules that differ.
+    """
     found: dict[str, dict[str, Any]] = {}
 
     def rule(what: str, cidr: str, protocol: str, port: int | None = None) -> None:

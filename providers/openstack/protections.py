@@ -1,4 +1,4 @@
-"""Reads the locks of servers from Nova, because no function of the plugin reports them."""
+"""Reads the locks of servers from Nova, because no Pulumi function reports locks."""
 
 from __future__ import annotations
 

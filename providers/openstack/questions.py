@@ -1,4 +1,4 @@
-"""Queries an OpenStack cloud for a cluster's resources and for the project's offer.
+"""Queries an OpenStack cloud for a cluster's resources and for the zones, flavors and images that the project can use.
 
 Only ports can be listed. Other functions find a single match by tag or name, and fail otherwise.
 """
@@ -40,7 +40,7 @@ SEVERAL = SimpleNamespace(id="", listeners=(), pools=(), metadata=None)
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """Servers through their ports' tag, the rest by tag or name."""
+    """List the cluster's resources. Servers are found through the tag of their ports, and other resources by tag or name."""
     tag = [f"{CLUSTER_TAG}:{spec.name}"]
     listed = [one(NONE, networking.get_port, port_id=id_) for id_ in networking.get_port_ids(tags=tag).ids]
     ports = [(port.name.removeprefix(f"{spec.name}-").removesuffix("-port"), port) for port in listed if port]
@@ -74,13 +74,16 @@ def find_neighbours(ours: Sequence[Found]) -> Iterator[Found]:
 
 
 def _match(function: Callable[..., Any], absent: str = NONE, **criteria: Any) -> Any:
-    """Return the only match, None or SEVERAL."""
+    """Call a lookup function, and return its only match, None if nothing matches, or a placeholder if several resources match."""
     matches = one("more than one|multiple results", lambda: [one(absent, function, **criteria)])
     return matches[0] if matches else SEVERAL
 
 
 def _addresses(description: str, tag: list[str], ports: list[Any]) -> list[Any]:
-    """Find a node's address by description, since its name may be too long for a tag. Ports tell namesakes apart."""
+    """Find a node's floating IPs by description, because the node's name may be too long for a tag.
+
+    Ports distinguish addresses with the same description.
+    """
     ask = partial(_match, networking.get_floating_ip, description=description, tags=tag)
     item = ask()
     if item is not SEVERAL:
@@ -89,14 +92,14 @@ def _addresses(description: str, tag: list[str], ports: list[Any]) -> list[Any]:
 
 
 def _serves(address: Any, port: Any) -> bool:
-    """Tell whether the address is the port's, or was detached from a port of the same cluster."""
+    """Return whether the address is attached to the port, or was detached from a port of the same cluster."""
     if address is SEVERAL:
         return False
     return bool(address.port_id == port.id if address.port_id else id_among(address.all_tags) == id_among(port.all_tags))
 
 
 def _servers(cloud: Cloud, spec: ClusterSpec, ports: list[tuple[str, Any]], public: dict[str, str]) -> Iterator[Found]:
-    """List each node's port, and the server that has it."""
+    """List each node's port and the server that the port is attached to."""
     states = {port.id: _state(port.device_id) if port.device_id else ("", "") for _, port in ports}
     there = [(node, port) for node, port in ports if states[port.id][0]]
     machines = reached({port.id: _machine(cloud, node, port, public.get(port.id, ""), states[port.id]) for node, port in there})
@@ -183,7 +186,7 @@ def _found(kind: Any, item: Any, name: str, token: str, node: str = "", **more: 
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """Zones, flavors and images; there are no prices. The external network must exist."""
+    """Return the zones, flavors and images. OpenStack has no prices. The external network must exist."""
     networking.get_network(external=True, name=cloud.options(spec).get("externalNetwork"))
     flavors = {name: item for name in wanted.sizes if (item := one(NONE, compute.get_flavor, name=name)) and item.name == name}
     named = {cloud.image(spec, pool) for pool in cloud.pools(spec)}  # the user's own id may be one that no list has
@@ -196,7 +199,10 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 
 
 def _is_gone(name: str) -> bool:
-    """Tell whether this is an id that no list has. Hidden and community images still boot, and are listed apart."""
+    """Return whether `name` is an image id that is in no list.
+
+    Hidden and community images still boot, and have separate lists.
+    """
     lists = (images.get_image_ids(hidden=hidden, visibility=who).ids for hidden in (False, True) for who in (None, "community"))
     return bool(UUID.fullmatch(name)) and not any(name in ids for ids in lists)
 
@@ -212,7 +218,7 @@ def _image(name: str) -> str:
 
 
 def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
-    """Quotas of the project. Only administrators can query their use (`get_limits_v2`)."""
+    """Return the project's quotas without their usage, which only administrators can query (`get_limits_v2`)."""
     mine = compute.get_quota_set_v2(project_id=identity.get_auth_scope(name="sloth").project_id)
     limits = {"servers": mine.instances, "vCPUs": mine.cores, "memory (MiB)": mine.ram}
     return [Quota(what=what, limit=limit) for what, limit in limits.items() if limit >= 0]  # -1: no limit

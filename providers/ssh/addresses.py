@@ -1,4 +1,4 @@
-"""Decides a host's address, port and user: from the spec, else from the record, else from the user's ssh_config.
+"""Resolves a host's address, port and user from the spec, else from the state, else from the user's ssh_config.
 
 The record keeps these `notes` beside them, for a machine that lacks the alias and for a host that has left the spec:
 
@@ -25,7 +25,7 @@ _ALIAS_NOTES = ("keyFiles", "hostKeys", "jumps", "hasProxyCommand")
 
 
 def find_destination(options: Mapping[str, Any], host: HostSpec, recorded: Mapping[str, Any]) -> Destination:
-    """What to ask ssh about a host."""
+    """Return the destination with which to look up a host in ssh_config."""
     named = _list_named(options, host)
     if _predates_config(host, recorded):
         named = {**_list_kept(recorded), **named, "address": recorded["address"]}
@@ -35,7 +35,7 @@ def find_destination(options: Mapping[str, Any], host: HostSpec, recorded: Mappi
 def resolve_host(
     name: str, host: HostSpec, options: Mapping[str, Any], recorded: Mapping[str, Any], warn: Callable[[str], None]
 ) -> Machine:
-    """Describe a host as a machine. `recorded` is empty unless sloth has worked on it. Raises ConfigError."""
+    """Describe a host as a machine. `recorded` is empty unless sloth has worked on the host before. Raises ConfigError."""
     if not host.address:
         return _describe_invited(name, host, options, recorded)
     destination, is_unchanged = find_destination(options, host, recorded), _is_unchanged(host, recorded)
@@ -80,7 +80,7 @@ def resolve_host(
 
 
 def _describe_invited(name: str, host: HostSpec, options: Mapping[str, Any], recorded: Mapping[str, Any]) -> Machine:
-    """Describe a host without an address. ssh_config cannot know it."""
+    """Describe an invited host, which has no address and therefore no entry in ssh_config."""
     login = {**_DEFAULTS, **_list_kept(recorded), **_list_named(options, host)}
     return Machine(
         name=name,
@@ -96,7 +96,7 @@ def _describe_invited(name: str, host: HostSpec, options: Mapping[str, Any], rec
 
 
 def _choose_users(config: HostConfig, fixed: str, recorded: Mapping[str, Any]) -> tuple[str, str]:
-    """Return the user, and the one to try if the host refuses it."""
+    """Return the login user, and a fallback user to try if the host rejects the first."""
     own, fallback = choose_users(config, "")
     if not fixed:
         return (fallback or own, "") if recorded else (own, fallback)  # only a new host can be asked which it is
@@ -112,12 +112,12 @@ def _note_spec(options: Mapping[str, Any], host: HostSpec, recorded: Mapping[str
 
 
 def _predates_config(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
-    """Whether the host joined with this address before sloth read ssh_config, so that it is no alias."""
+    """Return whether the host joined with this address before sloth read ssh_config, in which case the address is no alias."""
     return _is_unchanged(host, recorded) and "name" not in recorded.get("notes", {})
 
 
 def _is_unchanged(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
-    """Whether the spec still writes the address as it did."""
+    """Return whether the host's address in the spec is the same as when the host was recorded."""
     return bool(recorded) and recorded.get("notes", {}).get("name", recorded["address"]) == host.address
 
 
@@ -128,7 +128,7 @@ def _list_named(options: Mapping[str, Any], host: HostSpec) -> dict[str, Any]:
 
 
 def _list_kept(recorded: Mapping[str, Any]) -> dict[str, Any]:
-    """The recorded port and user, unless they came from the spec: deleting them there must have an effect."""
+    """Return the recorded port and user, unless they came from the spec. Removing them from the spec must have an effect."""
     if not recorded:
         return {}
     not_default = [field for field, default in _DEFAULTS.items() if recorded[field] != default]

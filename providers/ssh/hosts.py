@@ -26,7 +26,7 @@ def find_host(spec: ClusterSpec, node: str) -> HostSpec | None:
 
 
 class ExistingHosts(Machines):
-    """A fixed list. Deleting only forgets a host: the phases remove what sloth installed."""
+    """The fixed list of hosts in the spec. Deleting a host only forgets it; the phases remove what sloth installed."""
 
     def __init__(self, spec: ClusterSpec, emit: Emit) -> None:
         self._hosts: Mapping[str, HostSpec] = dict(hosts(spec))
@@ -38,7 +38,7 @@ class ExistingHosts(Machines):
         forget_earlier_run()
 
     def recall(self, hosts: Mapping[str, Mapping[str, Any]]) -> None:
-        """Take the logins with which hosts have joined."""
+        """Store the recorded logins with which the hosts have joined."""
         self._recorded = hosts
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
@@ -48,7 +48,7 @@ class ExistingHosts(Machines):
         """Existing hosts are left as they are."""
 
     def survey(self) -> Sequence[Machine]:
-        """All hosts in the spec. Whether they answer shows when sloth connects."""
+        """List all hosts in the spec. Whether a host is reachable becomes known only when sloth connects."""
         return self._resolve(list(self._hosts.items()))
 
     def destroy(self) -> None:

@@ -35,14 +35,14 @@ _IGNORED = ("KnownHostsCommand", "VerifyHostKeyDNS", "PKCS11Provider")
 
 
 def forget_earlier_run() -> None:
-    """Read the configuration, known hosts and passwords anew."""
+    """Clear the cached SSH configuration, known hosts and passwords, so that they are read again."""
     forget_configs()
     _read_text.cache_clear()
     _refer_to.cache_clear()
 
 
 def choose_users(config: HostConfig, given: str) -> tuple[str, str]:
-    """Return the user, and the one to try if the host refuses it.
+    """Return the login user, and a fallback user to try if the host rejects the first.
 
     Where nothing names a user, ssh takes the local one, and specs have always meant root.
     """
@@ -68,7 +68,7 @@ def describe_login(options: Mapping[str, Any], machine: Machine, host_key: str) 
 
 
 def describe_alias(config: HostConfig, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the notes with which the host is reached when its alias is gone. A command is never recorded."""
+    """Return the notes that let sloth reach the host after its ssh_config alias is gone. A ProxyCommand is never recorded."""
     jumps = []
     try:
         hop = None if options.get("bastion") else _find_route(config, options).get("bastion")
@@ -88,7 +88,10 @@ def describe_alias(config: HostConfig, options: Mapping[str, Any]) -> dict[str, 
 
 
 def _reach(options: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
-    """Follow the host's name in the spec while it means this host; else its address, with what was noted of the alias."""
+    """Build the login fields from the host's name in the spec, as long as that name resolves to this host.
+
+    Otherwise use the host's address and the recorded notes about the alias.
+    """
     notes = machine.notes
     named = {field: getattr(machine, field) for field in notes["inSpec"]}
     alias = _read_or_default(Destination(notes["name"], **named))
@@ -115,7 +118,10 @@ def _reach(options: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
 
 
 def _reach_as_before(options: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
-    """For a host that joined before sloth read ssh_config: the configuration may add ways, and takes none away."""
+    """Build the login fields for a host that joined before sloth read ssh_config.
+
+    The configuration may add ways to connect, but removes none.
+    """
     destination = Destination(machine.address, machine.user, machine.port, machine.address)
     config, plain = _read_or_default(destination), default_config(destination)
     fields = _describe(config, _list_known_hosts(config, options))
@@ -171,14 +177,14 @@ def _log_in_to_jump(config: HostConfig, options: Mapping[str, Any], depth: int) 
 
 
 def _describe_jump(config: HostConfig, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a jump host's keys and trust: the files of the spec, and those of ssh."""
+    """Return a jump host's private keys and trusted host keys, from both the spec's files and ssh's files."""
     fields = _describe(config, (*_list_known_hosts(config, options), *config.known_hosts_files))
     key_file = options.get("key", {}).get("file")
     return _add_noted(fields, {"keyFiles": [str(Path(key_file).expanduser())]}) if key_file else fields
 
 
 def _recall_jumps(jumps: Sequence[Mapping[str, Any]], options: Mapping[str, Any]) -> Login | None:
-    """Build the noted chain, whose first entry is next to the host."""
+    """Rebuild the recorded chain of jump hosts. The first entry is the jump host closest to the host."""
     if not jumps:
         return None
     noted = jumps[0]
@@ -190,7 +196,7 @@ def _recall_jumps(jumps: Sequence[Mapping[str, Any]], options: Mapping[str, Any]
 
 
 def _add_noted(fields: Mapping[str, Any], notes: Mapping[str, Any]) -> dict[str, Any]:
-    """Add the noted key files that this machine has, and the noted host keys if it knows none."""
+    """Add the recorded key files that exist on this machine, and the recorded host keys if no host key is known."""
     identities = fields["identities"]
     files = dict.fromkeys([*(path for path in notes.get("keyFiles", ()) if _is_file(path)), *identities.files])
     noted_keys = tuple(key for key in notes.get("hostKeys", ()) if key not in fields["revoked_keys"])
@@ -209,7 +215,7 @@ def _list_known_hosts(config: HostConfig, options: Mapping[str, Any]) -> tuple[s
 
 
 def _find_trust(config: HostConfig, files: Sequence[str]) -> dict[str, Any]:
-    """Look the host up as ssh does: by HostKeyAlias, else with its port, else without."""
+    """Look up the host's trusted keys in known_hosts `files` as ssh does: by HostKeyAlias, else with the port, else without."""
     texts = [_read_text(file) for file in files]
     name = config.get("hostkeyalias") or config.address
     known = look_up_known_host(texts, name, 22 if config.get("hostkeyalias") else config.port)
@@ -230,7 +236,10 @@ def _refuse_unsupported(config: HostConfig) -> None:
 
 
 def _read_or_default(destination: Destination) -> HostConfig:
-    """A configuration that ssh cannot read has stopped a new host before, and must not lock out one that has joined."""
+    """Read the SSH configuration, or return the defaults if ssh cannot read it.
+
+    An unreadable configuration has already stopped a new host earlier, and must not lock out a host that has joined.
+    """
     try:
         return read_config(destination)
     except ConfigError:
@@ -254,5 +263,5 @@ def _read_text(file: str) -> str:
 
 @cache
 def _refer_to(source: str) -> Reference:
-    """One reference for all hosts with this JSON text, so that a password manager is asked once."""
+    """Return one shared secret reference for all hosts with the JSON text `source`, so that a password manager is asked once."""
     return Reference(json.loads(source), partial(resolve_secret, exact=True))

@@ -27,11 +27,14 @@ class RefusedError(LookupError):
 
 
 class UncertainError(LookupError):
-    """Vultr may have carried out a request: the answer is lost, unreadable, or a failure of its servers."""
+    """Vultr may have carried out a request: the response is lost, is unreadable, or reports a server error."""
 
 
 def keep_trying(seconds: float) -> Iterator[float]:
-    """Yield the time spent in pauses: at once, then after growing pauses until `seconds` have passed."""
+    """Yield once per attempt: at once, then after growing pauses until `seconds` have passed.
+
+    Each value is the time waited so far.
+    """
     waited, pause = 0.0, _FIRST_PAUSE
     yield waited
     while waited < seconds:
@@ -42,7 +45,7 @@ def keep_trying(seconds: float) -> Iterator[float]:
 
 
 class Client:
-    """One account. Many threads may use it. Failures are LookupErrors."""
+    """A thread-safe API client for one Vultr account. Failures raise LookupError."""
 
     def __init__(self, api: CloudApi) -> None:
         self._api = api
@@ -50,7 +53,7 @@ class Client:
         self._next = 0.0  # earliest time of the next request
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Any:
-        """Send a request that may be repeated, and return its answer. Raises RefusedError or UncertainError."""
+        """Send a request that is safe to retry, and return the parsed response. Raises RefusedError or UncertainError."""
         for _ in keep_trying(_RETRYING):
             try:
                 return self.request_once(method, path, body)
@@ -59,7 +62,7 @@ class Client:
         raise failure
 
     def request_once(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Any:
-        """Like `request`, but repeat only what the rate limit has refused."""
+        """Send a request like `request`, but retry only if the rate limit rejected the request."""
         waited, pause = 0.0, 1.0
         answer = self._send(method, path, body)
         while answer.status == 429:

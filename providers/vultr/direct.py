@@ -1,4 +1,4 @@
-"""Servers through Vultr's API.
+"""Manages servers directly through Vultr's API instead of Pulumi.
 
 The engine's plugin asks for "VPC 2.0" after it has created, read or updated a server, and Vultr has removed that API
 (terraform-provider-vultr, issue 753). Properties keep the plugin's names, so that stacks which it has written stay valid.
@@ -53,7 +53,7 @@ _FEATURES = {
 
 
 def resources(api: CloudApi) -> Mapping[str, DirectResource]:
-    """Return the kinds that sloth manages itself, by token."""
+    """Return the resource types that sloth manages without Pulumi's plugin, by type token."""
     return {"vultr:index/instance:Instance": Servers(Client(api))}
 
 
@@ -67,12 +67,12 @@ class Servers:
         self._client = client
 
     def compare(self, known: Properties, wanted: Properties) -> list[str]:
-        """Return the properties that differ, and the features that somebody has switched on. A further VPC is no difference."""
+        """Return the properties that differ, and the features that somebody has turned on. An additional VPC does not count."""
         differing = [key for key in (*self.inputs, "userData", "sshKeyIds") if key in wanted and _differs(key, known, wanted)]
         return [*differing, *(key for key, (_, on, _) in _FEATURES.items() if known.get(key) == on != wanted.get(key))]
 
     def create(self, wanted: Properties) -> Properties:
-        """Create the server, unless its node has one, and wait until it runs."""
+        """Create the server, unless its node already has a server, and wait until the server runs."""
         # The survey is older than this call: it lacks a server of a killed run that was listed late, or of an earlier try.
         if twins := self._find_twins(wanted):
             raise LookupError(f"the cluster has a server {wanted['label']} already: {twins[0]}; no second one was created")
@@ -85,7 +85,7 @@ class Servers:
         return None if instance is None else self._describe(instance)
 
     def update(self, ident: str, changes: Properties) -> Properties:
-        """Send those of the changes that the server lacks. No VPC is detached, and no feature switched off."""
+        """Apply the `changes` that the server does not have yet. No VPC is detached, and no feature is turned off."""
         live = self.read(ident)
         if live is None:
             raise LookupError(f"server {ident}: instance not found")
@@ -99,7 +99,7 @@ class Servers:
         return self._describe(self._await(ident, lambda instance: instance["plan"] == plan, f"have the plan {plan}"))
 
     def delete(self, ident: str) -> None:
-        """Delete the server, and wait until it is gone: until then it holds its VPC and its volumes."""
+        """Delete the server, and wait until it is gone, because until then its VPC and volumes stay in use."""
         try:
             self._client.request("DELETE", f"instances/{ident}")
         except LookupError as error:
@@ -109,7 +109,7 @@ class Servers:
             raise LookupError(f"server {ident} still exists {_DELETION:.0f} s after its deletion")
 
     def _order(self, wanted: Properties) -> str:
-        """Order the server once, and return its id. The API has no key by which it could recognise a repeated order."""
+        """Request the server exactly once, and return its id. The API has no idempotency key to detect a repeated request."""
         try:
             return str(self._client.request_once("POST", "instances", _build_body(wanted))["instance"]["id"])
         except UncertainError as error:

@@ -1,4 +1,4 @@
-"""The API's name in a Vultr domain. Each record is a separate resource. No function lists records."""
+"""Declares the API's DNS name in a Vultr domain. Each record is a separate resource, and no Pulumi function lists records."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sloth.api import NamePlan
 
 
 def records(plan: NamePlan) -> None:
-    """One record per value; the domain's own name is empty."""
+    """Declare one record per value. The domain itself has an empty name."""
     domain = vultr.get_dns_domain(domain=plan.zone).id
     for entry in plan.entries():
         for part, one in entry.each:

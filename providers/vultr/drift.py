@@ -16,7 +16,7 @@ _RULE = "vultr:index/firewallRule:FirewallRule"
 
 
 def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
-    """List the group's rules at the API itself if it has too many, because no function of the plugin does."""
+    """List the rules added to the firewall group, if it has too many. Calls the API directly, as Pulumi has no such function."""
     group = live.resources.get("firewall")
     own = {rule.id for rule in live.of_kind("FirewallRule")}
     if group is None or int(group.properties.get("ruleCount") or 0) <= len(own):
@@ -29,7 +29,7 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
 
 
 def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
-    """List the addresses at the API's name."""
+    """List the addresses in the DNS records of the API's name."""
     for record in Client(reader).list_all(f"domains/{plan.zone}/records", "records"):
         if record["type"] in ("A", "AAAA") and plan.whole(record["name"].lower()) == plan.host:
             yield record["data"]

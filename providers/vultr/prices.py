@@ -11,7 +11,7 @@ API = "https://api.vultr.com/v2"
 
 
 def price_list(get: Callable[[str, str], Any]) -> Catalogue:
-    """Monthly prices without tax."""
+    """Return the plans with their monthly prices in US dollars, without tax."""
     sizes = {}
     for item in get(f"{API}/plans?per_page=500", "")["plans"]:
         special = item.get("location_cost") or {}

@@ -31,7 +31,7 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
-    """One instance and its volumes."""
+    """Declare one instance and its volumes."""
     made = vultr.Instance(
         **plan.called(server.name, "label"),
         region=server.location,
@@ -64,7 +64,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
-    """TCP 6443 inside the VPC, so that the servers' firewall needs no rule for it."""
+    """Declare the API's load balancer for TCP 6443. It connects inside the VPC, so the servers' firewall needs no rule for it."""
     made = vultr.LoadBalancer(
         **plan.called("balancer", "label"),
         region=plan.location,

@@ -1,4 +1,4 @@
-"""Queries Vultr for a cluster's resources and for the account's offer.
+"""Queries Vultr for a cluster's resources and for the regions, plans and operating systems that the account can use.
 
 Only `getInstances` lists; unlike `getInstance`, it does not ask for the removed VPC 2.0.
 Other functions find a single match and fail otherwise, so they are called by name.
@@ -24,7 +24,7 @@ _NO_ADDRESS = "0.0.0.0"  # noqa: S104  of a server that is being created
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
-    """Servers by tag, the rest by name."""
+    """List the cluster's resources. Servers are found by tag, and other resources by name."""
     servers = vultr.get_instances(filters=[{"name": "tags", "values": [f"{CLUSTER_TAG}:{spec.name}"]}]).instances
     found = [_server(cloud, spec, item) for item in servers]
     return [*found, *_volumes(cloud, spec, {item.node for item in found}), *_shared(spec)]
@@ -62,7 +62,7 @@ def _shared(spec: ClusterSpec) -> Iterator[Found]:
 
 
 def _named(kind: Any, token: str, function: Any, field: str, name: str, **more: Any) -> Iterator[Found]:
-    """Find what has the name in that field. Names need not be unique."""
+    """Find the resource whose `field` equals `name`. Names need not be unique, so the result can be marked as ambiguous."""
     matches = one("too many results", lambda: [_one(function, **{field: name})])
     if matches is None:
         yield _found(kind, "", name, token, ambiguous=True, **more)
@@ -75,7 +75,7 @@ def _found(kind: Any, id_: str, name: str, token: str, **more: Any) -> Found:
 
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
-    """The regions, plans and operating systems in the spec that exist."""
+    """Return those regions, plans and operating systems of the spec that exist at Vultr."""
     plans = {name: plan for name in wanted.sizes if (plan := _one(vultr.get_plan, id=name))}
     systems = {name: found for name in wanted.images if (found := _system(name))}
     return Catalogue(
@@ -96,6 +96,6 @@ def _system(name: str) -> Any:
 
 
 def _one(function: Any, **criteria: str) -> Any:
-    """The only match, or None. Several matches and other problems are errors."""
+    """Call a lookup function, and return its only match or None. Several matches and other problems raise an error."""
     filters = [{"name": name, "values": [value]} for name, value in criteria.items()]
     return one("no results were found", function, filters=filters)

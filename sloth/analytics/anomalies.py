@@ -1,4 +1,4 @@
-"""Times of the last day at which a series was far above its peak of the week before.
+"""Finds the periods in the last day during which a series was far above its peak of the preceding week.
 
 On public series this plain threshold beats a model of each hour: see docs/benchmarks.md.
 """
@@ -17,7 +17,7 @@ _HISTORY = 8 * DAY + 2 * HOUR  # so that a weekly job is in it, also one that st
 
 @dataclass(frozen=True, kw_only=True)
 class Anomaly:
-    """`start` and `end` in Unix seconds. `usual` is the peak of the week before."""
+    """A period of unusually high values. `start` and `end` are Unix seconds, and `usual` is the peak of the preceding week."""
 
     start: float
     end: float
@@ -26,12 +26,12 @@ class Anomaly:
 
 
 def count_days(points: Sequence[Point], now: float) -> int:
-    """Days with samples."""
+    """Count the days with samples within the history that is used to find anomalies."""
     return len({(now - at) // DAY for at, _ in points if now - _HISTORY < at <= now})
 
 
 def find_anomalies(points: Sequence[Point], now: float, least: float) -> Iterator[Anomaly]:
-    """`least` is the smallest excess that matters."""
+    """Yield the periods in the last day whose values exceed the preceding week's peak by more than `least`."""
     if count_days(points, now) < LEAST_DAYS:
         return
     usual = max(value for at, value in points if now - _HISTORY < at <= now - DAY)

@@ -19,7 +19,7 @@ def name_workload(item: Object) -> str:
 
 
 def list_spared(workloads: Iterable[Object], pods: Iterable[Object], token_secrets: Iterable[Object]) -> set[str]:
-    """Name the workloads whose pods cannot read the authority.
+    """Return the names of the workloads whose pods cannot read the cluster's CA.
 
     The pods decide, because admission adds the token's volume only to them. A workload without pods is not spared.
     """
@@ -40,6 +40,9 @@ def list_spared(workloads: Iterable[Object], pods: Iterable[Object], token_secre
 
 
 def _mentions(spec: Object, names: Collection[str]) -> bool:
-    """Search the whole spec, because volumes and environment variables refer to their sources in many different fields."""
+    """Return whether a pod spec contains one of `names`.
+
+    The whole spec is searched, because volumes and environment variables refer to their sources in many different fields.
+    """
     text = json.dumps(spec)
     return any(f'"{name}"' in text for name in names)

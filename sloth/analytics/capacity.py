@@ -1,4 +1,4 @@
-"""What happens if nodes fail, and how many more pods of a kind fit."""
+"""Simulates node failures, and counts how many more pods of a given shape fit into the cluster."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ class Fit:
 
 
 def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
-    """Their pods are placed again."""
+    """Simulate the failure of the nodes in `names`: reschedule their pods, and return the predicted effects."""
     scheduler = Scheduler(snapshot, names)
     lost = [pod for name in names for pod in snapshot.by_node[name] if not pod.belongs_to_node]
     stranded = move_pods(scheduler, [pod for pod in lost if not pod.folders])
@@ -103,7 +103,7 @@ def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
 
 
 def move_pods(scheduler: Scheduler, pods: Collection[Pod]) -> dict[Pod, Stranded]:
-    """Place pods that have lost their node, by priority and the largest first. Returns those that find none."""
+    """Reschedule pods that have lost their node, by priority and the largest first. Returns the pods that fit on no node."""
 
     def rank(pod: Pod) -> tuple[int, int, int, str]:
         return -number(pod.spec, "priority"), -pod.requests.get("memory", 0), -pod.requests.get("cpu", 0), pod.name
@@ -126,7 +126,7 @@ def _list_unreachable_claims(scheduler: Scheduler, pod: Pod) -> list[str]:
 
 
 def fail_each_node(snapshot: Snapshot) -> Iterator[Failure]:
-    """The loss of one node at a time; of a large pool, of the fullest."""
+    """Simulate the failure of one node at a time. In a large pool, only the fullest nodes are simulated."""
     scheduler, tried = Scheduler(snapshot), dict.fromkeys((each.pool for each in snapshot.nodes.values()), 0)
     for name in sorted(snapshot.nodes, key=lambda each: (-scheduler.rate_load(each), each)):
         tried[snapshot.nodes[name].pool] += 1
@@ -150,7 +150,7 @@ def _judge_budget(snapshot: Snapshot, failed: Collection[str], budget: Object) -
 
 
 def add_nodes(snapshot: Snapshot, like: str, count: int) -> Snapshot:
-    """With more nodes like this one, each with the pods that belong to a node."""
+    """Return the snapshot with `count` copies of the node `like`, each with that node's DaemonSet pods and static pods."""
     model, nodes, pods = snapshot.nodes[like], dict(snapshot.nodes), list(snapshot.pods)
     taints = [each for each in model.taints if not each["key"].startswith("node.kubernetes.io/")]  # those of its conditions
     for name in (f"new node {each + 1}" for each in range(count)):
@@ -161,7 +161,7 @@ def add_nodes(snapshot: Snapshot, like: str, count: int) -> Snapshot:
 
 
 def remove_node(snapshot: Snapshot, name: str) -> Snapshot | None:
-    """After its drain; None if one of its pods would not come back, or without its data."""
+    """Return the snapshot after the node is drained and removed, or None if a pod would not restart or would lose its data."""
     scheduler = Scheduler(replace(snapshot, nodes={key: each for key, each in snapshot.nodes.items() if key != name}))
     leaving = [each for each in snapshot.by_node[name] if not each.belongs_to_node]
     leaving.sort(key=lambda each: (-each.requests.get("memory", 0), -each.requests.get("cpu", 0)))
@@ -171,7 +171,7 @@ def remove_node(snapshot: Snapshot, name: str) -> Snapshot | None:
 
 
 def count_copies(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = ()) -> Fit:
-    """`quotas` are those of the pod's namespace."""
+    """Count how many more copies of `pod` fit into the cluster. `quotas` are the ResourceQuotas of the pod's namespace."""
     filters = Filters(Scheduler(snapshot), pod)
     counts, before = dict.fromkeys(sorted(snapshot.nodes), 0), -1
     # In rounds, because a copy on one node can open another: topology spread.
@@ -186,7 +186,10 @@ def count_copies(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = ()) ->
 
 
 def _apply_quota(quota: Object, pod: Pod) -> Iterator[tuple[int, str]]:
-    """Source: kubernetes.io, "Resource Quotas". A pod without a request or limit that the quota counts is refused."""
+    """Yield how many more copies of `pod` each limit of the quota allows (kubernetes.io, "Resource Quotas").
+
+    A pod is rejected if it lacks a request or limit that the quota counts.
+    """
     limits, spec = sum_amounts(pod.spec, "limits"), quota["spec"]
     needs = {**pod.requests, "count/pods": 1, **{f"requests.{name}": each for name, each in pod.requests.items()}}
     needs |= {f"limits.{name}": each for name, each in limits.items()}

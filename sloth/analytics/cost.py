@@ -1,4 +1,4 @@
-"""The price of each node, divided among its pods by their requests. What no pod requests is idle."""
+"""Divides the price of each node among its pods by their requests. Capacity that no pod requests counts as idle."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class CostLine:
 
 @dataclass(frozen=True, kw_only=True)
 class Cost:
-    """The lines add up to `monthly`. The nodes in `unpriced` are not part of it."""
+    """The cost report. The lines add up to `monthly`, which excludes the nodes in `unpriced`."""
 
     by: Grouping
     lines: list[CostLine]
@@ -48,7 +48,9 @@ class _Share:
 
 
 def divide_cost(snapshot: Snapshot, by: Grouping, namespace: str = "") -> Cost:
-    """The most expensive first, idle last. By pool, each has an idle line. Pods that wait for a node cost nothing.
+    """Build the cost report, with the most expensive line first and idle capacity last.
+
+    When grouped by pool, each pool has an idle line. Pods that wait for a node cost nothing.
 
     With a `namespace`, only its pods count, also for the total.
     """
@@ -87,7 +89,10 @@ def _name_group(by: Grouping, node: Node, pod: Pod | None) -> str:
 
 
 def _divide_node(node: Node, pods: Sequence[Pod]) -> Iterator[tuple[Pod | None, _Share]]:
-    """The node is as busy as its scarcer resource. That part is divided by each pod's larger share."""
+    """Divide a node's price among its pods and idle capacity.
+
+    The node is as busy as its scarcer resource, and the busy part is divided by each pod's larger share of CPU or memory.
+    """
 
     def rate(requests: dict[str, int]) -> float:
         return max((requests.get(x, 0) / node.allocatable[x] for x in _RESOURCES if node.allocatable.get(x)), default=0)

@@ -1,4 +1,4 @@
-"""When does a series reach its limit? A range, or the reason why nothing can be said.
+"""Forecasts when a series reaches its limit. The result is a range of days, or the reason why no forecast is possible.
 
 The daily peaks are taken as a line plus a rhythm plus a few steps. The slope is Theil and Sen's: the median slope between two
 days, here of days that have the same place in the rhythm. docs/reference/analytics.md has the method.
@@ -46,7 +46,7 @@ class Forecast:
 
 @dataclass(frozen=True)
 class _Line:
-    """A day's peak is `level`, plus its entry of `rhythm`, plus `slope` for each day from now.
+    """A trend of daily peaks: a day's peak is `level`, plus the day's entry in `rhythm`, plus `slope` for each day from now.
 
     Variances: `noise` of one day around that, `drift` that the level itself gains in a day.
     """
@@ -65,7 +65,10 @@ class _Line:
 
 
 def predict_full(points: Sequence[Point], limit: float, now: float) -> Forecast:
-    """Extend the daily peaks and the last hours; the earlier date wins. `points` are in order of time."""
+    """Forecast when a series reaches `limit`, from both the daily peaks and the last hours. The earlier date wins.
+
+    `points` must be sorted by time.
+    """
     if points and points[-1][0] > now - DAY and points[-1][1] >= limit:
         return Forecast(state="full")
     by_days, runaway = _predict_by_days(find_daily_peaks(points, now), limit), find_runaway(points, limit, now)
@@ -102,7 +105,10 @@ def _extend(line: _Line, limit: float, unsettled: float) -> Forecast:
 
 
 def find_daily_peaks(points: Sequence[Point], now: float) -> Days:
-    """The peak is what fills a disk. A day that is mostly a gap may have missed it, unless all days have so few samples."""
+    """Return the peak of each day, because peaks are what fills a disk.
+
+    A day that is mostly a gap may have missed its peak and is skipped, unless all days have so few samples.
+    """
     days: dict[int, list[Point]] = {}
     for point in points:
         if now - SPAN < point[0] <= now + 60:
@@ -113,7 +119,7 @@ def find_daily_peaks(points: Sequence[Point], now: float) -> Days:
 
 
 def _find_surprises(peaks: Days, period: int) -> Days:
-    """By how much each day's change differs from the usual one at its place in the rhythm."""
+    """Return by how much each day's change differs from the usual change on that day of the period."""
     changes = {day: peaks[day] - peaks[day - 1] for day in peaks if day - 1 in peaks}
     overall = median((peaks[b] - peaks[a]) / (b - a) for a, b in pairwise(peaks))
     usual = [median([x for day, x in changes.items() if day % period == phase] or [overall]) for phase in range(period)]
@@ -121,7 +127,7 @@ def _find_surprises(peaks: Days, period: int) -> Days:
 
 
 def _find_period(peaks: Days, limit: float) -> int:
-    """The length of the rhythm in days, 1 for none. A week needs less evidence than other lengths."""
+    """Return the period of the peaks in days, or 1 if they are not periodic. A week needs less evidence than other periods."""
 
     def rate(period: int) -> float:
         changes = {day: peaks[day] - peaks[day - 1] for day in peaks if day - 1 in peaks}
@@ -139,7 +145,9 @@ def _find_period(peaks: Days, limit: float) -> int:
 
 
 def _remove_steps(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
-    """The days as if all steps had come before them, and by how much the level changes if a new step is taken back.
+    """Return the peaks as if all sudden level shifts had happened before the first day, and a correction for recent shifts.
+
+    The correction is the change of the level if a recent shift is reverted.
 
     Steps that recur are the way in which it grows or is cleaned up, so they stay.
     """
@@ -163,7 +171,7 @@ def _remove_steps(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
 
 
 def _fit_recent(days: Days, period: int) -> _Line:
-    """The longest line whose slope the last days confirm: growth may have begun or ended since."""
+    """Fit the longest trend whose slope the last days confirm, because growth may have begun or ended recently."""
     order, least = list(days), max(LEAST_DAYS, 2 * period)
     recent = _fit({day: days[day] for day in order[-least:]}, period)
     # While it is where it was before, a steep last week may be the rise between two clean-ups.
@@ -206,7 +214,7 @@ def _fit(days: Days, period: int) -> _Line:
 
 
 def _find_crossing(line: _Line, limit: float, errors: float) -> int:
-    """The first day whose peak reaches the limit, if it is so many standard errors above the line."""
+    """Return the first day whose peak reaches `limit`, assuming that peaks lie `errors` standard errors above the trend."""
     slope_error = math.hypot(line.slope_error, _LEAST_DOUBT * line.slope)
     for day in range(1, FAR):
         error = math.sqrt(line.noise + line.drift * day + (slope_error * day) ** 2)

@@ -1,4 +1,4 @@
-"""What nodes and containers used in the past, and how the text that a node keeps is read."""
+"""Defines the past resource usage of nodes and containers, and parses the history that each node stores as text."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ Point = tuple[float, float]  # Unix seconds, value
 
 @dataclass
 class Series:
-    """Oldest first: each sample of the last day, before it the peak of each hour. `total` is the latest size; 0 if unknown."""
+    """The values of one metric, oldest first: every sample of the last day, and hourly peaks before that.
+
+    `total` is the latest capacity, or 0 if unknown.
+    """
 
     points: list[Point] = field(default_factory=list)
     total: float = 0
@@ -23,7 +26,10 @@ class Series:
 
 @dataclass
 class NodeHistory:
-    """`series`: `cpu` (cores), `memory` and `etcd` (bytes), `pods`, `disk:MOUNT` (bytes), `inodes:MOUNT`, `pressure:WHAT` (%).
+    """The usage history of one node.
+
+    The keys of `series` are `cpu` (cores), `memory` and `etcd` (bytes), `pods`, `disk:MOUNT` (bytes), `inodes:MOUNT` and
+    `pressure:WHAT` (%).
 
     `nodefs` and `imagefs` are the mounts that hold the data of the kubelet and of the container runtime.
     """
@@ -34,7 +40,9 @@ class NodeHistory:
 
 
 class ContainerDay(NamedTuple):
-    """One container on one day since 1970. `peak` is the kernel's, with page cache; `working_set` the highest sample.
+    """One container's usage on one day, counted since 1970.
+
+    `peak` is the kernel's memory peak, including page cache, and `working_set` is the highest sample.
 
     `cpu_high` is the 95th percentile, in cores; both CPU values are None before the second sample.
     """
@@ -51,14 +59,17 @@ class ContainerDay(NamedTuple):
 
 @dataclass
 class History:
-    """Of a cluster. `claims` are from Prometheus, by NAMESPACE/NAME; nodes note them as `volume:NAME`."""
+    """The usage history of a cluster. `claims` come from Prometheus, by NAMESPACE/NAME; nodes record them as `volume:NAME`."""
 
     nodes: dict[str, NodeHistory] = field(default_factory=dict)
     containers: list[ContainerDay] = field(default_factory=list)
     claims: dict[str, Series] = field(default_factory=dict)
 
     def merge(self, other: History) -> History:
-        """Of two series the longer stays: two sources measure differently, and a seam would look like a step."""
+        """Merge two histories, and keep the longer of two series.
+
+        The sources measure differently, so a spliced series would seem to jump.
+        """
         nodes = dict(self.nodes)
         for name, node in other.nodes.items():
             own = nodes[name] if name in nodes and nodes[name].series else node
@@ -68,7 +79,7 @@ class History:
 
 
 def choose_longer(own: Series, other: Series) -> Series:
-    """Choose `other` only if it has over a day more, or `own` has nothing."""
+    """Return `other` if it spans over a day more than `own` or if `own` is empty. Otherwise return `own`."""
     return other if not own.points or _measure_span(other) > _measure_span(own) + DAY else own
 
 
@@ -77,7 +88,7 @@ def _measure_span(series: Series) -> float:
 
 
 def parse_histories(texts: Mapping[str, str], now: float) -> History:
-    """The output of `node_setup/files/read-history.sh`, by node. Lines that make no sense are skipped."""
+    """Parse the output of `node_setup/files/read-history.sh`, given by node. Invalid lines are skipped."""
     history = History()
     for name, text in texts.items():
         node, shift = NodeHistory(), 0.0

@@ -1,4 +1,4 @@
-"""What the LimitRanges of a namespace add to a pod, and what they refuse: kubernetes, plugin/pkg/admission/limitranger."""
+"""Adds a namespace's LimitRange defaults to a pod, and finds violations (kubernetes, plugin/pkg/admission/limitranger)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.kube.workloads.view import Map, part, parts
 
 @dataclass(frozen=True)
 class LimitRanges:
-    """`rules` are the entries of their `spec.limits`."""
+    """The LimitRanges of one namespace. `rules` are the entries of their `spec.limits`."""
 
     rules: tuple[Map, ...] = ()
 
@@ -23,7 +23,10 @@ class LimitRanges:
         return cls(tuple(rule for x in items if x["metadata"]["namespace"] == namespace for rule in parts(x["spec"], "limits")))
 
     def add_defaults(self, spec: Map) -> Map:
-        """The spec of a pod that is made from this one. A container's own limit goes before a default request."""
+        """Return the pod spec with default requests and limits.
+
+        A container's own limit takes precedence over a default request.
+        """
 
         def fill(container: Map) -> Map:
             limits = dict(part(part(container, "resources"), "limits"))
@@ -35,7 +38,7 @@ class LimitRanges:
         return {**spec, **{field: list(map(fill, parts(spec, field))) for field in ("containers", "initContainers")}}
 
     def find_span(self, resource: str, limit: int, kind: str = "Container") -> tuple[int, float]:
-        """The least and the most that may be requested beside this limit."""
+        """Return the minimum and maximum request of `resource` that the rules allow together with `limit`."""
         least, most = 0, math.inf
         for rule in self._list(kind):
             ratio = quantity(part(rule, "maxLimitRequestRatio").get(resource))
@@ -44,7 +47,7 @@ class LimitRanges:
         return least, most
 
     def find_refusal(self, spec: Map) -> str:
-        """What they refuse of a pod that has its defaults; else nothing."""
+        """Name the resource for which the rules reject a pod that already has its defaults, or return ""."""
         containers = (*parts(spec, "containers"), *parts(spec, "initContainers"))
         for kind, each in (("Pod", spec), *(("Container", {"containers": [x]}) for x in containers)):
             requests, limits = sum_amounts(each, "requests"), sum_amounts(each, "limits")

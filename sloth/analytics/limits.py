@@ -1,4 +1,4 @@
-"""Where a disk, memory or etcd is full: where the kubelet starts to evict pods, or etcd refuses writes."""
+"""Computes the usage at which a disk, memory or etcd counts as full: the kubelet evicts pods, or etcd refuses writes."""
 
 from __future__ import annotations
 
@@ -20,13 +20,16 @@ _KUBELET = {
 
 
 def list_thresholds(kubelet: Mapping[str, Any], version: str) -> list[tuple[str, str]]:
-    """Signals with what must stay free. `version` is the kubelet's, which merges sloth's drop-in into its defaults."""
+    """List the kubelet's eviction signals, each with the amount that must stay free.
+
+    `version` is the version of the kubelet, which merges sloth's drop-in into its defaults.
+    """
     own, defaults = kubelet.get("evictionHard") or {}, K3S_EVICTION if "+k3s" in version or "+rke2" in version else _KUBELET
     return [(name, str(each)) for some in ({**defaults, **own}, kubelet.get("evictionSoft") or {}) for name, each in some.items()]
 
 
 def find_limit(key: str, node: NodeHistory, thresholds: list[tuple[str, str]]) -> float:
-    """Of `memory`, `disk:MOUNT` or `inodes:MOUNT`."""
+    """Return the usage at which the kubelet evicts pods. `key` is `memory`, `disk:MOUNT` or `inodes:MOUNT`."""
     (kind, _, mount), total = key.partition(":"), node.series[key].total
     signals = ["memory.available"] if kind == "memory" else list_signals(kind, mount, node.nodefs, node.imagefs)
     return total - find_reserve(total, signals, thresholds)

@@ -1,4 +1,4 @@
-"""Fewer or cheaper machines that still hold all pods after the loss of one more node."""
+"""Finds fewer or cheaper machines for a pool that would still hold all pods after the loss of one more node."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Offer:
 
 
 def find_surplus(snapshot: Snapshot, pool: Sequence[str], used: Amounts) -> list[str]:
-    """The last nodes of the pool, as far as they can go. `used` is the sum of its nodes' measured peaks."""
+    """List the nodes at the end of the pool that can be removed. `used` is the sum of the nodes' measured peaks."""
     going: list[str] = []
     for name in reversed(pool[2:][-_MOST_TRIED:]):
         smaller = remove_node(snapshot, name)
@@ -34,7 +34,10 @@ def find_surplus(snapshot: Snapshot, pool: Sequence[str], used: Amounts) -> list
 
 
 def find_cheaper(snapshot: Snapshot, present: Mapping[str, Offer], used: Amounts, offers: Iterable[Offer]) -> Offer | None:
-    """The cheapest type for all nodes of a pool, if it saves a tenth. Each node keeps its pods, and as much for its system."""
+    """Return the cheapest machine type that suits all nodes of a pool and saves at least 10 %, or None.
+
+    Each node keeps its pods and the same reserve for its system.
+    """
     dearest = max((each.price for each in present.values()), key=lambda each: each.cents)
     cheaper = (x for x in offers if x.price.currency == dearest.currency and x.price.cents <= 0.9 * dearest.cents)
     needs = {name: add_requests(snapshot.by_node[name]) for name in present}
@@ -52,7 +55,10 @@ def _resize(node: Node, old: Offer, new: Offer) -> Node:
 
 
 def _is_enough(snapshot: Snapshot, pool: Sequence[str], used: Amounts) -> bool:
-    """Requests are not all: pods may use more than they ask for, or ask for nothing."""
+    """Return whether the pool survives the loss of one node, by both requests and measured use.
+
+    Pods may use more than they request, or request nothing.
+    """
     for name, amount in used.items():
         sizes = [snapshot.nodes[each].allocatable.get(name, 0) for each in pool]
         if amount > _FULLEST * (sum(sizes) - max(sizes)):

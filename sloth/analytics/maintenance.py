@@ -1,4 +1,4 @@
-"""Which workloads are down while nodes are drained, removed and added: the simulation of a failure, step after step."""
+"""Predicts which workloads are down while nodes are drained, removed and added, by simulating each step as a node failure."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _OF_MACHINES = ("kubernetes.io/", "topology", "csi", "region")  # in the keys of
 
 
 def build_lean_snapshot(objects: Mapping[str, Iterable[Object]]) -> Snapshot:
-    """Keep only what the simulation needs of each pod, and leave out those that are ending."""
+    """Build a snapshot with only the pod fields that the simulation needs. Terminating pods are left out."""
     pods = [_shrink(pod) for pod in objects["pods"] if not pod["metadata"].get("deletionTimestamp")]
     return build_snapshot({kind: pods if kind == "pods" else list(objects[kind]) for kind in KINDS}, {})
 
@@ -49,7 +49,10 @@ def _shrink(pod: Object) -> Object:
 
 
 def predict_outages(snapshot: Snapshot, steps: Sequence[NodeStep], *, off: Collection[str] = ()) -> Outages:
-    """Play the steps. `off`: nodes that are known to be down, which Kubernetes notices only after a while."""
+    """Simulate `steps`, and return the outages.
+
+    `off` lists nodes that are known to be down, which Kubernetes notices only after a while.
+    """
     nodes = {name: replace(node, ready=False) if name in off else node for name, node in snapshot.nodes.items()}
     pods = [replace(pod, ready=False) if pod.node in off else pod for pod in snapshot.pods]
     simulation = _Simulation(replace(snapshot, nodes=nodes, pods=pods))
@@ -62,7 +65,7 @@ def predict_outages(snapshot: Snapshot, steps: Sequence[NodeStep], *, off: Colle
 
 
 class _Simulation:
-    """A cluster between two steps. A pod that has found a node counts as ready again at the next step."""
+    """The simulated cluster between two steps. A pod that has found a node counts as ready again at the next step."""
 
     def __init__(self, snapshot: Snapshot) -> None:
         self._before = snapshot
@@ -123,7 +126,7 @@ class _Simulation:
         ]
 
     def _judge(self, pods: Sequence[Pod], stranded: Mapping[Pod, Stranded], step: Leave) -> None:
-        """Note the outage of a workload, if these are all its ready pods."""
+        """Record the downtime of a workload, if `pods` are all of its ready pods."""
         first = pods[0]
         if len(pods) < self._ready[first.workload] or first.owner == "Job":  # a Job serves nobody
             return
@@ -134,7 +137,7 @@ class _Simulation:
             self._down[first.workload] = _describe(pods, "moves")
 
     def _is_guarded(self, pods: Sequence[Pod], step: Leave) -> bool:
-        """Whether the last pod waits until another one is ready elsewhere: for the drain itself, or for a budget."""
+        """Return whether the drain or a disruption budget keeps the last pod running until another pod is ready elsewhere."""
         if len(pods) == 1:
             return False
         return (step.hands_over and pods[0].owner in REPLICATED) or any(
@@ -145,7 +148,10 @@ class _Simulation:
         )
 
     def _lose_volumes(self, nodes: Sequence[Node]) -> None:
-        """A successor reaches a disk in its zone, but not a folder of the old machine, even if it has the same name."""
+        """Mark the waiting pods whose volumes are lost with `nodes`.
+
+        A new machine can attach a disk in its zone, but not a directory of the old machine, even if it has the same name.
+        """
         for pod in list(self._waiting):
             for claim, where in pod.volumes.items():
                 holder = next((node for node in nodes if selects_node(where, node)), None)
@@ -182,7 +188,7 @@ class _Simulation:
         return self._before.nodes.get(step.like) or min(self._before.nodes.values(), key=rank, default=None)
 
     def _retry(self) -> None:
-        """Place the waiting pods on nodes that have returned or joined since. Once for many joins, which is much faster."""
+        """Schedule the waiting pods on nodes that have returned or joined. Runs once for many joins, which is much faster."""
         stranded = move_pods(self._scheduler, list(self._waiting))
         self._ready.update(pod.workload for pod in self._waiting if pod.ready and pod not in stranded)
         self._waiting = stranded
@@ -227,7 +233,10 @@ def name_workload(pod: Pod) -> str:
 
 
 def _rename(node: Node, name: str) -> Node:
-    """Return another machine of the same kind. Storage drivers have labels of their own with the node's name."""
+    """Return a copy of `node` with another name.
+
+    The name also changes in labels, because storage drivers have their own labels with the node's name.
+    """
     own = {node.name, node.labels.get("kubernetes.io/hostname")}
     return replace(node, name=name, labels={key: name if value in own else value for key, value in node.labels.items()})
 

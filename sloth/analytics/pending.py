@@ -1,4 +1,4 @@
-"""Which pods a drain has left without a node."""
+"""Finds the pods that a drain has left without a node."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ LOOKS, PAUSE = 6, 0.5  # controllers and the scheduler need a moment for the suc
 
 
 def judge_pending(unscheduled: Iterable[Object], outages: Outages) -> tuple[Pending, bool]:
-    """Return the pods of evicted workloads among these, and whether that is final.
+    """Return the pods in `unscheduled` that belong to evicted workloads, and whether that result is final.
 
     It is not while the scheduler has yet to judge a pod, or one that was predicted to find no node has yet to appear.
     """

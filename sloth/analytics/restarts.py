@@ -1,4 +1,4 @@
-"""Which workloads are down while their controllers replace all their pods.
+"""Predicts which workloads are down while their controllers replace all their pods.
 
 Sources: kubernetes.io, "Deployments" (Strategy), "StatefulSets" (Update strategies), "Perform a Rolling Update on a DaemonSet".
 """
@@ -16,7 +16,7 @@ _WEB_PORTS = frozenset({80, 443})
 
 
 def predict_restarts(workloads: Mapping[str, Iterable[Object]]) -> Outages:
-    """`workloads` by their kind: `Deployment`, `StatefulSet` or `DaemonSet`."""
+    """Predict the outages that restarting `workloads` causes. The keys are `Deployment`, `StatefulSet` or `DaemonSet`."""
     found = [
         Downtime(kind=kind, namespace=item["metadata"]["namespace"], name=item["metadata"]["name"], fate="restarts", why=why)
         for kind, items in workloads.items()
@@ -60,7 +60,7 @@ def _list_host_ports(item: Object) -> list[int]:
 
 
 def _find_gap(kind: str, item: Object) -> str:
-    """Return why the workload does not answer for a while, or ""."""
+    """Return why the workload does not respond for a while during a restart, or "" if it stays available."""
     spec, status = part(item, "spec"), part(item, "status")
     strategy = part(spec, "strategy") or part(spec, "updateStrategy")
     rolling = part(strategy, "rollingUpdate")

@@ -1,4 +1,4 @@
-"""Finds growth in the last hours that soon reaches a limit. Daily peaks would take it for a step."""
+"""Finds growth in the last hours that will soon reach a limit. Daily peaks would mistake such growth for a one-time jump."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ _MEMORY = 15 * DAY  # has two weekly clean-ups
 
 @dataclass(frozen=True)
 class Runaway:
-    """`hours` until the limit, if it goes on growing by `per_day`."""
+    """Fast growth of a series: the limit is reached in `hours` if the series keeps growing by `per_day`."""
 
     hours: float
     per_day: float
 
 
 def find_runaway(points: Sequence[Point], limit: float, now: float) -> Runaway | None:
-    """Return the earliest end that a window shows. `points` are in order of time."""
+    """Return the recent growth that reaches `limit` soonest among all time windows, or None. `points` must be sorted by time."""
     if not points or points[-1][0] < now - _RECENT:
         return None
     end, used = points[-1]
@@ -44,7 +44,7 @@ def find_runaway(points: Sequence[Point], limit: float, now: float) -> Runaway |
 
 
 def _measure_pace(points: Sequence[Point], window: float) -> float:
-    """Return the growth in a second; 0 unless it grew throughout the window."""
+    """Return the growth per second, or 0 unless the series grew throughout the window."""
     parts: list[list[Point]] = [[] for _ in range(_PARTS)]
     for at, value in points:
         parts[min(_PARTS - 1, int((points[-1][0] - at) * _PARTS / window))].append((at, value))
@@ -58,7 +58,7 @@ def _measure_pace(points: Sequence[Point], window: float) -> float:
 
 
 def _is_usual(earlier: Sequence[float], used: float, rise: float) -> bool:
-    """Whether it has come back from about this level at least twice, as with a nightly dump or busy hours."""
+    """Return whether the series has fallen back from about this level at least twice, as with a nightly dump or busy hours."""
     returns, is_high = 0, False
     for value in earlier:
         if value >= used - rise / 4:

@@ -1,4 +1,4 @@
-"""Samples of the nodes' history at even times, for graphs. The text is that of `node_setup/files/read-samples.sh`."""
+"""Resamples the nodes' usage history at even intervals, for graphs. The input comes from `node_setup/files/read-samples.sh`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Sample = dict[str, tuple[float | None, ...]]
 
 
 class Selection(NamedTuple):
-    """What to read: one file of the history, for `span` seconds. Pods are read for one namespace, also with `traffic`."""
+    """Selects one file of the history and a period of `span` seconds. Pods and their `traffic` are read for one namespace."""
 
     file: File
     span: int
@@ -23,7 +23,7 @@ class Selection(NamedTuple):
 
 
 class Restart(NamedTuple):
-    """Containers of a pod restarted `times` since the sample before."""
+    """The containers of a pod restarted `times` times since the previous sample."""
 
     at: float
     node: str
@@ -34,7 +34,10 @@ class Restart(NamedTuple):
 
 @dataclass(frozen=True)
 class Samples:
-    """What each node answered at `at`, or why it is `unread`. It stays text, which takes far less memory than numbers."""
+    """The output of each node at the time `at`, or in `unread` the reason why a node was not read.
+
+    The output stays text, which takes far less memory than numbers.
+    """
 
     selection: Selection
     at: float

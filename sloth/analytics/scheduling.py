@@ -1,4 +1,4 @@
-"""Where a pod may run: the filters of kube-scheduler, without preemption.
+"""Simulates where a pod may run, with the filters of kube-scheduler but without preemption.
 
 Sources: kubernetes.io, "Assigning Pods to Nodes", "Taints and Tolerations", "Pod Topology Spread Constraints".
 """
@@ -22,7 +22,7 @@ _ALL_COMPARED, _SOME_COMPARED = 100, 4
 
 
 class Scheduler:
-    """A cluster into which pods are placed. The `failed` nodes stay known to it, as they do in Kubernetes, but without pods."""
+    """A simulated cluster that schedules pods. The `failed` nodes stay in the cluster, as in Kubernetes, but have no pods."""
 
     def __init__(self, snapshot: Snapshot, failed: Collection[str] = ()) -> None:
         self.namespaces = snapshot.namespaces
@@ -33,7 +33,7 @@ class Scheduler:
         self._start = 0  # where the search for the next pod's node begins
 
     def place(self, pod: Pod) -> str:
-        """Put it on the emptiest node that takes it. Returns why none does, else nothing."""
+        """Schedule `pod` on the emptiest node that accepts it. Returns "" on success, or the reasons why no node fits."""
         filters = Filters(self, pod)
         nodes, compared = list(self.nodes.values()), None
         if len(nodes) > _ALL_COMPARED:
@@ -46,7 +46,7 @@ class Scheduler:
         return "; ".join(f"{why} ({count})" for why, count in counted) or "no node is ready"
 
     def take_out(self, names: Collection[str]) -> list[Pod]:
-        """Drain these nodes, which then take no pods. Returns the evicted ones."""
+        """Drain the nodes in `names`, which then accept no pods. Returns the evicted pods."""
         evicted = [pod for pod in self.pods if pod.node in names and not pod.belongs_to_node]
         self._drop(evicted)
         for name in names:
@@ -59,7 +59,7 @@ class Scheduler:
         del self.nodes[name]
 
     def add_node(self, node: Node, own_pods: Sequence[Pod]) -> None:
-        """Add a node, on which pods like these take room."""
+        """Add a node, and count the requests of `own_pods` as already used on that node."""
         self.nodes[node.name] = node
         self.used[node.name] = add_requests(own_pods)
 
@@ -72,11 +72,11 @@ class Scheduler:
                 self.used[pod.node][name] -= amount
 
     def rate_load(self, name: str) -> float:
-        """The larger requested share of CPU and memory."""
+        """Return the requested share of the node's CPU or memory, whichever is larger."""
         return max(self.used[name][each] / (self.nodes[name].allocatable.get(each) or 1) for each in ("cpu", "memory"))
 
     def is_meant(self, term: Map, holder: Pod, other: Pod) -> bool:
-        """Whether an affinity term of `holder` is about `other`."""
+        """Return whether an affinity term of the pod `holder` matches the pod `other`."""
         named, selector = term.get("namespaces") or (), term.get("namespaceSelector")
         if selector is None and other.namespace not in (named or (holder.namespace,)):
             return False  # as below, but fast: most pairs of a large cluster end here
@@ -88,7 +88,7 @@ class Scheduler:
 
 
 class _Tally:
-    """The pods that a term is about, counted for each value of its topology key."""
+    """The number of pods that match an affinity or spread term, for each value of the term's topology key."""
 
     def __init__(self, scheduler: Scheduler, pod: Pod, term: Map, nodes: Mapping[str, Node]) -> None:
         self.term, self.key, self.counts_itself = term, text(term, "topologyKey"), scheduler.is_meant(term, pod, pod)
@@ -101,7 +101,7 @@ class _Tally:
         return self.counts.get(node.labels[self.key], 0) if self.key in node.labels else None
 
     def is_attracted(self, node: Node) -> bool:
-        """The first pod of a group that attracts itself may go anywhere."""
+        """Return whether `node` satisfies the affinity term. The first pod of a group with affinity to itself may go anywhere."""
         here = self.count_at(node)
         return here is not None and (here > 0 or (self.counts_itself and not any(self.counts.values())))
 
@@ -112,7 +112,7 @@ class _Tally:
 
 
 class Filters:
-    """Which nodes take this pod, and further copies of it."""
+    """Decides which nodes accept a pod and further copies of the pod."""
 
     def __init__(self, scheduler: Scheduler, pod: Pod) -> None:
         self._scheduler, self._pod, nodes = scheduler, pod, scheduler.nodes
@@ -136,7 +136,7 @@ class Filters:
         self._port_taken = {each.node for each in scheduler.pods if self._ports & _list_ports(each)} if self._ports else set()
 
     def find_obstacle(self, node: Node) -> str:
-        """Empty if the node takes it."""
+        """Return why `node` does not accept the pod, or "" if it does."""
         if node.name not in self._refusals:
             self._refusals[node.name] = _find_refusal(self._pod, node)
         if refusal := self._refusals[node.name]:
@@ -152,7 +152,7 @@ class Filters:
         return "" if all(each.is_even(node) for each in self._spread) else "topology spread"
 
     def add(self, node: Node) -> None:
-        """Place one copy."""
+        """Schedule one copy of the pod on `node`."""
         scheduler, placed = self._scheduler, replace(self._pod, node=node.name)
         scheduler.pods.append(placed)
         scheduler.repelling += [placed] if self._without else []
@@ -166,7 +166,7 @@ class Filters:
 
 
 def find_shortage(requests: Amounts, used: Amounts, allocatable: Amounts) -> str:
-    """Name what a node lacks for these further requests; "" if it has room."""
+    """Name the resource that a node lacks for the additional `requests`, or return "" if the requests fit."""
     for name, amount in requests.items():
         if amount and used.get(name, 0) + amount > allocatable.get(name, 0):
             return "pod limit" if name == "pods" else f"too little {name}"
@@ -174,7 +174,7 @@ def find_shortage(requests: Amounts, used: Amounts, allocatable: Amounts) -> str
 
 
 def _find_refusal(pod: Pod, node: Node) -> str:
-    """Obstacles that do not depend on other pods."""
+    """Return why `node` does not accept `pod` regardless of other pods, or "" if there is no such reason."""
     if not node.ready:
         return "not ready"
     if node.cordoned and _find_taint(pod, [_CORDON]):
@@ -187,7 +187,10 @@ def _find_refusal(pod: Pod, node: Node) -> str:
 
 
 def _is_domain(constraint: Map, pod: Pod, node: Node) -> bool:
-    """By default a node that is down still counts, which is why a strict spread blocks pods after the loss of a zone."""
+    """Return whether `node` counts for a topology spread constraint.
+
+    By default a node that is down still counts, which is why a strict spread blocks pods after the loss of a zone.
+    """
     tainted = constraint.get("nodeTaintsPolicy") == "Honor" and (not node.ready or _find_taint(pod, node.taints))
     return not tainted and (constraint.get("nodeAffinityPolicy") == "Ignore" or _is_selected(pod, node))
 
@@ -201,7 +204,7 @@ def _is_selected(pod: Pod, node: Node) -> bool:
 
 
 def selects_node(selector: Map, node: Node) -> bool:
-    """Tell whether a NodeSelector admits the node."""
+    """Return whether a NodeSelector matches the node."""
     return node_selection.admits_node(parts(selector, "nodeSelectorTerms"), node.name, node.labels)
 
 

@@ -1,4 +1,4 @@
-"""Requests and autoscalers that fit what containers really used."""
+"""Recommends resource requests and autoscalers that fit what containers really used."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _NAMES = {
 
 @dataclass(frozen=True, kw_only=True)
 class Resize:
-    """A request, in millicores or bytes. `limit` is set if the limit must move with it."""
+    """A recommended change of a request, in millicores or bytes. `limit` is set if the limit must change too."""
 
     container: str
     resource: str
@@ -44,7 +44,7 @@ class Resize:
 
 @dataclass(frozen=True, kw_only=True)
 class Autoscaler:
-    """`quiet` and `busy` are the cores of one pod, on average and at the 95th percentile."""
+    """A recommended autoscaler. `quiet` and `busy` are the cores that one pod uses on average and at the 95th percentile."""
 
     least: int
     most: int
@@ -55,7 +55,7 @@ class Autoscaler:
 def assign_days(
     days: Iterable[ContainerDay], workloads: Collection[Key], pods: Iterable[Pod], today: int
 ) -> dict[Key, list[ContainerDay]]:
-    """Pods that are gone are known by their names."""
+    """Group the containers' daily usage by workload. Pods that no longer exist are assigned by their names."""
     known = {(each.namespace, each.name): each.workload for each in pods}
     found = defaultdict(list)
     for each in days:
@@ -77,12 +77,15 @@ def is_named_after(pod: str, workload: Key) -> bool:
 
 
 def count_days(days: Iterable[ContainerDay]) -> int:
-    """Whole days: the first and the last may have one sample each."""
+    """Count the full days of usage. The first and the last day may have only one sample each."""
     return max(0, len({each.day for each in days}) - 1)
 
 
 def size_container(container: Map, days: Sequence[ContainerDay], pods: Sequence[Pod], ranges: LimitRanges) -> list[Resize]:
-    """`container` is of the workload's template, with defaults; `pods` are its present ones. Nothing with too little history."""
+    """Recommend changes to a container's requests, or nothing if the history is too short.
+
+    `container` comes from the workload's template, with defaults, and `pods` are the workload's current pods.
+    """
     name, resources = container["name"], part(container, "resources")
     days = [each for each in days if each.container == name]
     if count_days(days) < LEAST_DAYS:
@@ -131,7 +134,7 @@ def _size_memory(days: Sequence[ContainerDay], request: int, limit: int, killed_
 
 
 def _find_kill(name: str, pods: Sequence[Pod]) -> int | None:
-    """The highest memory limit at which the container was killed; 0 if it had none, None if it was not."""
+    """Return the highest memory limit at which the container was OOM-killed: 0 if it had no limit, None if it was not killed."""
     limits = [
         read_amounts(part(part(container, "resources"), "limits")).get("memory", 0)
         for pod in pods
@@ -145,7 +148,9 @@ def _find_kill(name: str, pods: Sequence[Pod]) -> int | None:
 
 
 def size_autoscaler(spec: Map, replicas: int, days: Sequence[ContainerDay]) -> Autoscaler | None:
-    """For several replicas whose load has a daily rush that comes near their requests. One replica may be unable to share.
+    """Recommend an autoscaler for several replicas whose daily peak load comes near their requests, or return None.
+
+    A workload with one replica may be unable to share its load.
 
     `spec` is a real pod's if there is one: an injected sidecar without a request keeps an autoscaler from working.
     """

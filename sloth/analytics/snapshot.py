@@ -1,4 +1,4 @@
-"""Nodes and pods at one moment, as the scheduler counts them."""
+"""Models the nodes and pods of a cluster at one point in time, with their resources as the scheduler counts them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ Amounts = dict[str, int]  # millicores of `cpu`; bytes or pieces of the rest
 
 @dataclass(frozen=True, kw_only=True)
 class Node:
-    """`price` is for a month. `held`: one of sloth's operations has cordoned it, and will uncordon it."""
+    """A node in a snapshot. `price` is per month.
+
+    `held` means that a sloth operation has cordoned the node and will uncordon it.
+    """
 
     name: str
     allocatable: Amounts
@@ -53,13 +56,13 @@ class Node:
 
     @property
     def places(self) -> list[str]:
-        """Its zone and its region, as far as they are known."""
+        """The node's zone and region, as far as they are known."""
         return [self.labels[each] for each in _PLACES if each in self.labels]
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Pod:
-    """`owner` is the kind of its controller. `volumes` are the node selectors of its persistent volumes, by claim."""
+    """A pod in a snapshot. `owner` is its controller's kind, and `volumes` maps each claim to its volume's node selector."""
 
     name: str
     workload: Key
@@ -79,24 +82,24 @@ class Pod:
 
     @property
     def belongs_to_node(self) -> bool:
-        """Pods of DaemonSets and static pods come and go with their node."""
+        """Whether the pod is a DaemonSet's pod or a static pod, which is created and deleted with its node."""
         return self.owner in ("DaemonSet", "Node")
 
     @property
     def is_running_job(self) -> bool:
-        """Whether it is a Job's pod on a node. With a running init container, its phase is still Pending."""
+        """Whether the pod belongs to a Job and has a node. While an init container runs, the phase is still Pending."""
         return self.owner == "Job" and bool(self.node)
 
     @property
     def uses_host_folder(self) -> bool:
-        """Whether it may keep data on its node, although the scheduler would start it on any other."""
+        """Whether the pod may keep data on its node, although the scheduler would start the pod on any other node."""
         sources = [part(volume, "hostPath") for volume in parts(self.spec, "volumes")]
         return bool(self.folders) or any(source and source.get("type") not in ("Socket", "CharDevice") for source in sources)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Snapshot:
-    """Pods that have ended are left out. `namespaces` has their labels."""
+    """The nodes, pods and disruption budgets of a cluster, without finished pods. `namespaces` holds each namespace's labels."""
 
     nodes: Mapping[str, Node]
     pods: Sequence[Pod]
@@ -120,7 +123,10 @@ class Snapshot:
 
 
 def build_snapshot(objects: Mapping[str, Sequence[Object]], prices: Mapping[str, Money]) -> Snapshot:
-    """`objects` by the plural of their kind. `prices` of nodes go before their annotations."""
+    """Build a snapshot from `objects`, keyed by the plural of their kind.
+
+    `prices` take precedence over the nodes' annotations.
+    """
     volumes = {
         (text(claim, "namespace"), text(claim, "name")): selector
         for each in objects.get("persistentvolumes", ())
@@ -143,7 +149,10 @@ def build_snapshot(objects: Mapping[str, Sequence[Object]], prices: Mapping[str,
 
 
 def read_pod(pod: Object, volumes: Mapping[tuple[str, str], Map], folders: Container[tuple[str, str]] = ()) -> Pod:
-    """`volumes` are node selectors, by namespace and claim. A pod of a Job or an operator counts for that owner."""
+    """Convert a pod object to a `Pod`. `volumes` are node selectors, by namespace and claim.
+
+    A pod of a Job or an operator has that owner as its workload.
+    """
     meta, spec, owner, workload = pod["metadata"], part(pod, "spec"), controller(pod) or {}, find_workload(pod)
     if workload.kind == "pods" and owner.get("kind") not in (None, "Node"):
         workload = Key(f"{owner['kind'].lower()}s", workload.namespace, owner["name"])
@@ -164,7 +173,7 @@ def read_pod(pod: Object, volumes: Mapping[tuple[str, str], Map], folders: Conta
 
 
 def sum_amounts(spec: Map, which: str) -> Amounts:
-    """The `requests` or `limits` of a pod. Those of the pod as a whole go before the sum of its containers (KEP-2837)."""
+    """Return the total `requests` or `limits` of a pod. Pod-level values take precedence over the containers' sum (KEP-2837)."""
     containers = [*parts(spec, "containers"), *parts(spec, "initContainers")]
     names = {name for each in containers for name in part(part(each, "resources"), which)} | set(part(spec, "overhead"))
     names |= set(part(part(spec, "resources"), which))
@@ -181,7 +190,7 @@ def _read_amount(written: str, is_cpu: bool) -> int:
 
 
 def add_requests(pods: Iterable[Pod]) -> Amounts:
-    """The sum; what none of them asks for is 0."""
+    """Return the sum of the pods' requests. A resource that no pod requests is 0."""
     total: Amounts = defaultdict(int)
     for pod in pods:
         for name, amount in pod.requests.items():

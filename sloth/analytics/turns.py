@@ -1,4 +1,4 @@
-"""Which pods a drain leaves on a node that returns, and which disruption budgets it depends on."""
+"""Plans which pods a drain leaves on a node that will return, and which disruption budgets the drain depends on."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _DATABASE = "cnpg.io/cluster"  # CloudNativePG lifts its budget by a switchover,
 
 @dataclass(frozen=True, kw_only=True)
 class DrainPlan:
-    """The pods of some nodes. `blocked` are the evicted ones whose budget would stop the drain now."""
+    """The pods that a drain keeps and evicts. `blocked` maps evicted pods to the budget that would stop the drain now."""
 
     kept: Sequence[Pod]
     evicted: Sequence[Pod]
@@ -31,13 +31,16 @@ class DrainPlan:
 
 @dataclass(frozen=True)
 class DrainPlanner:
-    """Plans drains of one snapshot. `workloads` tell which budgets an operator keeps."""
+    """Plans drains for one snapshot. `workloads` show which disruption budgets an operator manages."""
 
     snapshot: Snapshot
     workloads: Sequence[Object]
 
     def plan(self, names: Collection[str], forced: Collection[str] = ()) -> DrainPlan:
-        """Keep the pods that fit on no other node, unless their budget can be met without them and is not `forced`."""
+        """Plan the drain of the nodes in `names`.
+
+        Pods that fit on no other node are kept, unless their budget can be met without them and is not in `forced`.
+        """
         pods = [pod for name in names for pod in self.snapshot.by_node[name] if not pod.belongs_to_node]
         binding = [budget for budget in self.snapshot.budgets if key_of(budget) not in forced]
         budgets = {pod: budget for pod in pods for budget in binding if _selects(budget, pod)}
@@ -60,7 +63,7 @@ class DrainPlanner:
         return DrainPlan(kept=kept, evicted=evicted, blocked=blocked)
 
     def list_idle_budgets(self, names: Collection[str]) -> set[str]:
-        """Return those of these budgets whose pods all stay, if nodes are drained one at a time."""
+        """Return the budgets in `names` whose pods are all kept if nodes are drained one at a time."""
         idle = set()
         for budget in (each for each in self.snapshot.budgets if key_of(each) in names):
             pods = [pod for pod in self.snapshot.pods if pod.node and _selects(budget, pod)]
@@ -87,7 +90,7 @@ class DrainPlanner:
         return expected > 0 and (not desired or (replicas or expected) - tied < desired)  # without a status, it is unknown
 
     def _may_be_lifted(self, budget: Object, pod: Pod, names: Collection[str]) -> bool:
-        """Return whether an operator keeps the budget, and has somewhere to move the pod's work."""
+        """Return whether an operator manages the budget and can move the pod's work elsewhere."""
         others = (make_ready(node) for name, node in self.snapshot.nodes.items() if name not in names)
         has_other_place = any(not list_untolerated(pod.spec, node.taints) for node in others)
         if database := pod.labels.get(_DATABASE):

@@ -1,4 +1,4 @@
-"""A cloud's disk stays in its zone, so its pod cannot follow a pool into another one."""
+"""Finds pods that cannot follow their pool into another zone, because a cloud disk stays in its zone."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ZONE, _REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 
 
 def list_stranded_disks(pods: Iterable[Pod], nodes: Collection[Node]) -> list[StrandedDisk]:
-    """List the zonal disks of these pods that none of the nodes could attach for them."""
+    """List the zonal disks of `pods` that none of `nodes` could attach for their pod."""
     stranded = []
     for pod in pods:
         for claim, selector in pod.volumes.items():
@@ -38,7 +38,7 @@ def relocate(node: Node, location: str) -> Node:
 
 
 def _list_takers(pod: Pod, nodes: Collection[Node]) -> list[Node]:
-    """List the nodes that could run the pod. Cordons and a lack of room pass, so they do not count."""
+    """List the nodes that could run the pod. Cordons and a lack of capacity are temporary, so they are ignored."""
     # If the pod selects no node at all, its disk is not what keeps it down.
     selected = [node for node in nodes if selects_node(pod.spec, node.name, node.labels)] or nodes
     return [

@@ -1,4 +1,4 @@
-"""Deploys an entry that uses a template, in stages, so that the old version serves until the new one does."""
+"""Deploys an application or a database in stages, so that the old version serves until the new version is ready."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ _CLAIM = "PersistentVolumeClaim"
 
 
 class TemplateAddon(ExternalAddon):
-    """An application or a database. Its history has only deploys whose pods have become ready."""
+    """An addon entry that is an application or a database. Its history lists only deploys whose pods became ready."""
 
     _deployed: Mapping[str, str]  # the data of the marker in the cluster
 
@@ -138,7 +138,7 @@ class TemplateAddon(ExternalAddon):
         return lock_application(Application.from_entry(entry), client, say)
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
-        """Render with what only the cluster knows, and with a placeholder for the image."""
+        """Render the entry's objects with values from the live cluster, and with a placeholder for the image."""
         entry, client = self._spec, self._client
         names = [
             ("configmaps", name_marker(entry.name)),
@@ -212,12 +212,15 @@ class TemplateAddon(ExternalAddon):
             self._refuse_unkept(build, reason, "To keep the files", "class: STORAGECLASS")
 
     def _refuse_unkept(self, build: Build, reason: str, condition: str, setting: str) -> None:
-        """Refuse to begin discarding a VOLUME. If the site discards it already, only its written files stop a deploy."""
+        """Refuse a deploy that would begin to discard the data of a VOLUME.
+
+        If the site already discards the VOLUME, only files written there stop the deploy.
+        """
         folders = list_newly_unkept(self._web, build.folders or (), self._client) if self._web else []
         refuse_unkept(self._name, folders, reason, f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}.")
 
     def _must_inspect(self, build: Build) -> bool:
-        """Tell whether an edit replaces pods whose VOLUMEs no shell has listed yet."""
+        """Return whether an edit replaces pods whose image has not been inspected for VOLUMEs yet."""
         is_unknown = build.folders is None and not build.has_shell
         return bool(is_unknown and self._wait and self._web and not discards_files(self._web) and self._is_web_edited())
 
@@ -271,7 +274,7 @@ class TemplateAddon(ExternalAddon):
         return [item for item in self._objects if item["kind"] == kind]
 
     def _is_new_version(self, proposal: Proposal) -> bool:
-        """Tell whether it needs a deploy in stages."""
+        """Return whether the proposed changes need a deploy in stages."""
         is_edited = without_configuration(self._marker["data"]) != without_configuration(self._deployed)
         is_edited = is_edited or bool(self._journal.unfinished) or any(map(replaces_pods, list_running(proposal)))
         return is_edited or bool(self._list_pulls()) or self._starts_empty(proposal) or self._migrates(proposal)
@@ -294,7 +297,7 @@ class TemplateAddon(ExternalAddon):
         return any(change.entry.kind in (_CLAIM, "Cluster") and change.action == "create" for change in proposal.changes)
 
     def _migrates(self, proposal: Proposal) -> bool:
-        """Return whether the migration or its data is new, or an interrupted deploy has left one."""
+        """Return whether the migration must run: the Job or its data is new, or an interrupted deploy left a migration."""
         if not self._migration:
             return False
         marked = self._marker["data"]
@@ -304,7 +307,10 @@ class TemplateAddon(ExternalAddon):
         return bool(is_changing and find_migration(self._app, self._client))
 
     def _stops(self, proposal: Proposal) -> bool:
-        """Return whether all pods stop first. A worker that changes by itself runs the same image as the others."""
+        """Return whether all pods must stop before the new version starts.
+
+        A change to only a worker needs no stop, because the worker runs the same image as the other pods.
+        """
         is_replaced = any(replaces_pods(change) for change in list_running(proposal) if change.entry.name == self._name)
         is_new_image = self._must_pull or self._marker["data"].get("imageID", "") != self._deployed.get("imageID", "")
         return is_exclusive(self._objects) and (is_replaced or is_new_image or self._migrates(proposal))
@@ -316,7 +322,10 @@ class TemplateAddon(ExternalAddon):
         return bool(self._database) and lacks_password(self._database, self._namespace, self._client)
 
     def compare(self, say: Say) -> Comparison:
-        """Raises KubernetesError, also if another application has its domain; ApiError, ManyErrors."""
+        """Compare the entry with the cluster. Raises KubernetesError, also if another application uses the entry's domain.
+
+        Raises ApiError or ManyErrors.
+        """
         if not self._earlier.changing:  # else an earlier entry may be about to give it up
             for ingress in self._select("Ingress"):
                 refuse_taken_domains(ingress, self._client)
@@ -366,7 +375,7 @@ class TemplateAddon(ExternalAddon):
     def install(
         self, comparison: Comparison, seal: Seal | None, consent: Consent, say: Say, wait: Callable[[Sequence[Entry]], None]
     ) -> list[Entry]:
-        """Apply what `compare` found. A failure brings the last revision back. Raises SlothError, ManyErrors."""
+        """Apply the changes that `compare` found. A failure restores the last revision. Raises SlothError, ManyErrors."""
         consent.require(self._name, comparison.plan.losses)
         self._prepare_namespaces()
         self._level.apply(self._client)

@@ -1,4 +1,4 @@
-"""The objects of an entry that uses `app` or `postgres`."""
+"""Renders the Kubernetes objects of an addon entry that uses the template `app` or `postgres`."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def render_entry(
     *,
     env_file: Secrets = EMPTY,
 ) -> list[Object]:
-    """Return all of its objects. The only Job among them is its migration. Raises ConfigError.
+    """Return all Kubernetes objects of the entry. The only Job among them is the migration. Raises ConfigError.
 
     `files` has the contents by their paths in the container. `layout` is that of its existing PVC.
     `declared` lists the VOLUMEs of the image that the PVC keeps.
@@ -199,7 +199,7 @@ class _App:
         )
 
     def _render_pod(self, component: str, own: Mapping[str, Any], *, restart: str = "Always") -> Object:
-        """`own` has the process's command, and the values in which it differs from the entry."""
+        """Render a process's pod template. `own` holds the process's command and the values that override the entry's."""
         values = self._values
         is_web = component == "web"
         port = values["port"] if is_web else 0

@@ -1,4 +1,4 @@
-"""The value `bucket` of an application: where its objects are stored, and the variables that tell its pods."""
+"""Interprets an application's `bucket` value: the S3 settings, and the environment variables that pass them to the pods."""
 
 from __future__ import annotations
 

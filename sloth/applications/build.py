@@ -1,4 +1,4 @@
-"""Holds all pods of an application to the build of its image that a pull has found."""
+"""Pins all pods of an application to the build of the image that was pulled."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _OPENER, _FILLER = "open-volume", "fill-volume"  # the init containers in pod.ya
 
 @dataclass(frozen=True)
 class Build:
-    """What a node has under an image's name. `image_id` is the kubelet's, or "" if that is unknown."""
+    """The build that a node has under an image's name. `image_id` is the ID that the kubelet reports, or "" if unknown."""
 
     image_id: str = ""
     has_shell: bool = False
     folders: tuple[str, ...] | None = field(default=None, compare=False)  # the image's VOLUMEs, or None if they are unknown
 
     def find_digest(self, image: str) -> str:
-        """Return the digest by which other nodes get this build; "" for an image that was loaded."""
+        """Return the digest with which other nodes can pull this build, or "" for an image that was loaded onto the node."""
         name, _, digest = self.image_id.partition("@")
         return digest if read_repository(name) == read_repository(image) else ""
 
@@ -42,7 +42,7 @@ def with_image(objects: Sequence[Object], image: str) -> list[Object]:
 
 
 def identify_version(deployment: Object) -> tuple[str, str, str]:
-    """Return what tells the versions of an application apart: the image, its build, and the digest of the secrets."""
+    """Return the values that identify an application's version: the image, its build, and the digest of the secrets."""
     annotations = deployment["spec"]["template"]["metadata"].get("annotations") or {}
     return get_container(deployment)["image"], annotations.get(_BUILD, ""), annotations.get(CONFIG, "")
 

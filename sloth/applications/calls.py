@@ -1,4 +1,4 @@
-"""Finds the Services of other namespaces that the entries of a spec name, and so may call."""
+"""Finds references to Services of other namespaces in a spec's entries, because the entries may call those Services."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _HOST = re.compile(r"[-.\w]+", re.ASCII)
 
 
 def find_calls(namespace: str, content: object, *, is_complete: bool = True) -> Calls:
-    """Find the addresses in all texts of a nested value."""
+    """Find the Service addresses in all strings of a nested value."""
     hosts = {host for text in _list_texts(content) for host in _HOST.findall(text.lower())}
     names = (host.strip(".-").split(".") for host in hosts)
     shown = {(namespace, ".".join(labels[:2])) for labels in names if len(labels) == 2 or labels[2:3] == ["svc"]}
@@ -22,7 +22,7 @@ def find_calls(namespace: str, content: object, *, is_complete: bool = True) -> 
 
 
 def find_object_calls(namespace: str, objects: Iterable[Object]) -> Calls:
-    """Find the addresses in manifests. `namespace` applies to the objects that name none."""
+    """Find the Service addresses in manifests. `namespace` applies to the objects that have no namespace."""
     shown: set[tuple[str, str]] = set()
     services = []
     for item in objects:

@@ -23,7 +23,7 @@ _KEEP_BACKSLASH = "to keep its present value, which stored data may need, write 
 
 
 def list_changed_texts(entry: AddonSpec, proposal: Proposal) -> list[AddonLoss]:
-    """Return a loss for each such text. No loss quotes a value."""
+    """Return a loss for each variable or argument whose value would change without an edit. No loss quotes a value."""
     texts: list[str] = []
     for change in proposal.changes:
         if not (change.live and change.object):

@@ -21,7 +21,9 @@ _USE_LIST = "write the command as a list of words"
 
 
 def split_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str], str]) -> list[str]:
-    """Return the words of a command line. Only a shell's operators get a shell, which not every image has. Raises TextError.
+    """Split a command line into words. Only a line with shell operators runs in a shell, because not every image has a shell.
+
+    Raises TextError.
 
     `resolve` replaces a reference, with a placeholder for each secret. `reveal` replaces those placeholders.
     """
@@ -72,7 +74,10 @@ def _require_clear_lines(bare: str, *, is_script: bool) -> None:
 
 
 def _require_intact(value: str, revealed: str, quote: str) -> None:
-    """Compose splits the line after it has inserted the values, but Kubernetes inserts a secret into a finished word."""
+    """Raise TextError if a variable's value would change the command's words.
+
+    Compose splits the line after inserting the values, but Kubernetes inserts a secret into a finished word.
+    """
     splits_secret = not quote and len(re.findall(r"\s", revealed)) > len(re.findall(r"\s", value))
     if splits_secret or re.search(_UNCLEAR_VALUE[quote], revealed):
         raise TextError("refers to a variable whose spaces, quotes or operators would change the command's words", _USE_LIST)
@@ -93,7 +98,7 @@ def split_command(command: str | Sequence[str]) -> list[str]:
 
 
 def spell_for_run(command: str | Sequence[str]) -> list[str]:
-    """Return the words with which `sloth app run`, which resolves no reference, repeats a command of an entry."""
+    """Convert an entry's command into arguments for `sloth app run`, which does not resolve variable references."""
     if isinstance(command, str) and _NEEDS_SHELL.search(_hide_quoted(DOLLAR.sub(_HOLE, command.strip()))):
         return _run_in_shell(command.strip().replace("$$", "$"))
     words = shlex.split(command) if isinstance(command, str) else list(command)

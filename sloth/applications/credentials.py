@@ -64,7 +64,7 @@ def issue_token(app: Application, holder: str, seconds: float, client: Client) -
 
 
 def revoke_tokens(application: str, holder: str, client: Client) -> list[str]:
-    """End all tokens of the holder. The application may have been removed already. Raises UsageError, ApiError.
+    """Revoke all tokens of the holder. The application may have been removed already. Raises UsageError, ApiError.
 
     Returns the other applications whose credentials still let the holder into the same namespace.
     """
@@ -90,7 +90,7 @@ def list_accounts(client: Client) -> dict[str, str]:
 
 
 def revoke_all_but(valid: Collection[str], client: Client) -> list[str]:
-    """Revoke the credentials whose accounts have other UIDs, and return the accounts' names. Raises ApiError."""
+    """Revoke the credentials whose account UIDs are not in `valid`, and return the accounts' names. Raises ApiError."""
     names = sorted(name for uid, name in list_accounts(client).items() if uid not in valid)
     for name in names:
         application, _, holder = name.partition(".")
@@ -99,7 +99,7 @@ def revoke_all_but(valid: Collection[str], client: Client) -> list[str]:
 
 
 def _confine_namespace(namespace: str, client: Client) -> None:
-    """Make sure that the right to start pods in this namespace reaches nothing else. Raises KubernetesError, ApiError."""
+    """Ensure that the permission to start pods in this namespace gives no further access. Raises KubernetesError, ApiError."""
     level = (client.get("namespaces", namespace)["metadata"].get("labels") or {}).get(ENFORCE, "")
     reasons = list_ways_out(namespace, client)
     if namespace.startswith("kube-") or namespace == ACCOUNTS:
@@ -119,7 +119,7 @@ def _confine_namespace(namespace: str, client: Client) -> None:
 
 
 def rejects_privileged_pods(namespace: str, client: Client) -> bool:
-    """Ask with a dry run whether the cluster has a default level, which a label must not weaken."""
+    """Return whether a default Pod Security level rejects a privileged pod in a dry run. A label must not weaken that level."""
     container = {"name": "trial", "image": "trial", "securityContext": {"privileged": True}}
     pod = {"metadata": {"generateName": "sloth-trial-"}, "spec": {"containers": [container]}}
     try:

@@ -1,4 +1,4 @@
-"""A site's Ingress and redirects, and the issuer of its certificate."""
+"""Renders a site's Ingress and redirects, and chooses the issuer of the site's certificate."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _ISSUING_SECONDS = 120.0
 
 
 def list_domains(values: Mapping[str, Any]) -> list[str]:
-    """Return the names at which the site is served."""
+    """Return the domains at which the site is served."""
     return _list_names(values.get("domain", ()))
 
 
@@ -136,7 +136,10 @@ def _choose_priority(domains: Sequence[str], path: str) -> str:
 
 
 def refuse_taken_domains(ingress: Object, client: Client) -> None:
-    """Raise KubernetesError if the site gets a name that another Ingress serves: either of them might get its visitors."""
+    """Raise KubernetesError if another Ingress already serves a new address of the site.
+
+    Either Ingress might then receive the visitors.
+    """
     (live,) = look_up([ingress], client)
     new = list_addresses(ingress) - list_addresses(live or {})
     if not new:
@@ -163,14 +166,17 @@ def list_hosts(ingress: Object) -> list[str]:
 
 
 def list_addresses(ingress: Object) -> set[str]:
-    """Return what an Ingress serves, such as `example.com` and `example.com/api`."""
+    """Return the addresses that an Ingress serves, such as `example.com` and `example.com/api`."""
     rules = (ingress.get("spec") or {}).get("rules") or ()
     paths = ((rule, path) for rule in rules for path in (rule.get("http") or {}).get("paths", ()))
     return {rule.get("host", "") + path.get("path", "").rstrip("/") for rule, path in paths}
 
 
 def await_certificate(ingress: Object, client: Client) -> str:
-    """Wait for the certificate of a site. Return why it has none yet, or "": its DNS record may come later."""
+    """Wait for a site's certificate. Return the reason why it is still missing, or "" if it was issued.
+
+    A missing certificate is not an error, because the DNS record may be created later.
+    """
     from sloth.applications.issuance import has_issuer, read_issuance  # every command that reads a spec loads this module
     from sloth.kube.threads import sleep
 

@@ -1,4 +1,4 @@
-"""Replaces a database by a dump of pg_dump: loads it into a second database, and then swaps their names."""
+"""Replaces a database with a pg_dump file: loads the dump into a second database, and then swaps the databases' names."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def refuse_dump(summary: str, detail: str) -> UsageError:
 
 
 def detect_format(head: bytes) -> str:
-    """Return pg_dump's name for the format of a file that begins so; "" for other SQL. Raises UsageError."""
+    """Return pg_dump's name for the format of a file that begins with `head`, or "" for other SQL. Raises UsageError."""
     if head.startswith(b"PGDMP"):
         return "custom"
     if head.startswith(b"toc.dat\0"):
@@ -79,14 +79,14 @@ def detect_format(head: bytes) -> str:
 
 @dataclass(frozen=True)
 class DumpLoader:
-    """Works in the pod of one database server, in the client's namespace."""
+    """Loads a dump by running commands in the pod of one database server, in the client's namespace."""
 
     client: Client
     server: str
     primary: Primary
 
     def replace_database(self, kind: str, blocks: Iterator[bytes], *, drops_tables: bool) -> str:
-        """Return the name under which the former database is kept. Raises SlothError.
+        """Replace the database with the dump, and return the name under which the old one is kept. Raises SlothError.
 
         `drops_tables`: also if the dump lacks tables that have rows.
         """
@@ -134,7 +134,10 @@ class DumpLoader:
             raise refuse_dump("the dump is cut off", f"It does not end with `{_TRAILER.decode()}`.")
 
     def _list_filled_tables(self, database: str) -> list[str]:
-        """Connect as the application, because even the planning of a query can call the functions of a table's owner."""
+        """List the tables that have rows.
+
+        Connects as the application, because even the planning of a query can call the functions of a table's owner.
+        """
         return self._query(
             f"dbname={database} user={self.primary.owner} options=''", "set search_path = pg_catalog", _LIST_TABLES + _HAS_ROWS
         )
@@ -160,7 +163,7 @@ class DumpLoader:
 
 
 def _list_errors(stderr: str) -> list[str]:
-    """Return the errors that lose something. psql prints each failed statement after its error."""
+    """Return the errors in psql's output that mean an incomplete import. psql prints each failed statement after its error."""
     messages = re.split(r"^(?=psql:|pg_restore:)", stderr, flags=re.MULTILINE)
     errors = []
     for message, following in zip(messages, [*messages[1:], ""], strict=True):

@@ -1,4 +1,4 @@
-"""The errors of a failed deploy. They quote the log, because the failed pods are deleted."""
+"""Builds the errors of a failed deploy. The errors quote the pods' logs, because the failed pods are deleted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where each kept folder of an application lies in its one PVC."""
+"""Maps each persistent directory of an application to a subdirectory of the application's single PVC."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ done
 
 
 def list_folders(values: Mapping[str, Any]) -> list[str]:
-    """Return the folders in `volume`, as they are written."""
+    """Return the directories in `volume`, spelled as in the spec."""
     volume = values.get("volume") or []
     given = volume["path"] if isinstance(volume, Mapping) else volume
     if given == DISCARD:
@@ -53,7 +53,10 @@ def normalize(path: str) -> str:
 
 
 def read_layout(claim: Object | None, deployment: Object | None, folders: Sequence[str]) -> Layout:
-    """Return the layout that an application has now; none for a new one. Its PVC outlives a removal, and its pods a lost PVC."""
+    """Return an application's current layout, which is empty for a new application.
+
+    Reads the PVC, which outlives a removal, or else the Deployment, which outlives a lost PVC.
+    """
     if claim and (written := (claim["metadata"].get("annotations") or {}).get(LAYOUT)):
         return dict(json.loads(written))
     mounts = deployment["spec"]["template"]["spec"]["containers"][0].get("volumeMounts", ()) if deployment else ()
@@ -63,12 +66,17 @@ def read_layout(claim: Object | None, deployment: Object | None, folders: Sequen
 
 
 def _place_copy(folder: str) -> str:
-    """Return the `subPath` of a declared directory. It is flat, so that no other folder creates it before it is filled."""
+    """Return the `subPath` of a VOLUME of the image.
+
+    The path is flat, so that no other directory creates it before the image's files are copied.
+    """
     return _FROM_IMAGE + folder.replace("/", "%")
 
 
 def extend_layout(present: Layout, folders: Sequence[str], declared: Sequence[str] = ()) -> Layout:
-    """Give each new folder a subfolder. No data moves, and a folder that has left the list finds its files again.
+    """Assign a subdirectory of the PVC to each new directory.
+
+    No data moves, and a directory that is listed again after a removal gets its old files back.
 
     `folders` are those of `volume`, and `declared` those of the image.
     """
@@ -93,12 +101,12 @@ def render_fill(layout: Layout, declared: Sequence[str]) -> list[str]:
 
 
 def describe_layout(layout: Layout) -> str:
-    """Return the PVC's annotation; "" if one folder has all of it."""
+    """Return the layout as the value of the PVC's annotation, or "" if a single directory uses the whole PVC."""
     return json.dumps(layout, sort_keys=True) if any(layout.values()) else ""
 
 
 def list_mounts(layout: Layout, folders: Sequence[str]) -> list[Object]:
-    """Return the `volumeMounts` of these folders."""
+    """Return the `volumeMounts` of these directories."""
     mounts: list[Object] = []
     for folder in folders:
         below = layout[normalize(folder)]

@@ -72,7 +72,7 @@ class FrontPage:
             self._is_watched = self._has_worked or bool(read_journal(self._app, self._client).unfinished)
 
     def require_new_version(self) -> None:
-        """Return when a new pod serves the page, or when the page did not work before either."""
+        """Wait until a new pod serves the front page. Skip the check if the page did not work before the deploy either."""
         app, start = self._app, time.monotonic()
         while self._is_watched and self._web["spec"].get("replicas", 1):
             pods = self._list_pods()
@@ -119,7 +119,10 @@ class FrontPage:
         return status
 
     def _send(self, pod: Object, request: str) -> str:
-        """Return the head of the response, or "" for none. No NetworkPolicy applies to a port-forward."""
+        """Send the request through a port-forward, and return the response's head, or "" if there is no response.
+
+        No NetworkPolicy applies to a port-forward.
+        """
         seconds = stretched(_RESPONSE_SECONDS)
         try:
             with marking_probes():
@@ -152,7 +155,7 @@ class FrontPage:
 
 
 def _is_failure(status: int) -> bool:
-    """Return whether the status blames the server. Django responds with 400 to everything if it rejects the host."""
+    """Return whether the status means a server failure. Django responds with 400 to everything if it rejects the host."""
     return status in (_NO_RESPONSE, 400) or status >= 500
 
 

@@ -41,7 +41,7 @@ class GarageBucket:
         self._name, self._secret = describe_bucket(entry)["name"], name_key_secret(entry)
 
     def describe(self) -> list[ObjectChange]:
-        """List what `provide` changes. While Garage is down, an existing Secret is taken to be valid."""
+        """List the changes that `provide` would make. While Garage is down, an existing Secret is assumed to be valid."""
         stored, namespace = self._read_secret(), self._entry.namespace
         bucket = ObjectChange(action="create", kind="Bucket", namespace=GARAGE, name=self._name)
         if not stored:
@@ -55,7 +55,7 @@ class GarageBucket:
         return changes
 
     def provide(self, say: Say) -> None:
-        """Create what is missing. The Secret comes last, so that an interrupted run starts again."""
+        """Create the missing bucket, key and Secret. The Secret comes last, so that an interrupted run starts again."""
         if not self.describe():
             return
         app, stored = Application.from_entry(self._entry), self._read_secret()
@@ -135,7 +135,10 @@ class GarageBucket:
 
 
 def render_egress(entry: AddonSpec, client: Client) -> list[Object]:
-    """Return the policy that lets a tenant's pods reach Garage. Elsewhere, such a policy would block all other connections."""
+    """Return the NetworkPolicy that lets a tenant's pods reach Garage.
+
+    Other namespaces get none, because there the policy would block all other connections.
+    """
     if not uses_garage(entry):
         return []
     (denial,) = client.look_up([(client.resource("networkpolicies"), entry.namespace, "default-deny")])
@@ -148,7 +151,7 @@ def render_egress(entry: AddonSpec, client: Client) -> list[Object]:
 
 
 def list_bucket_notes(entry: AddonSpec, live_web: Object | None) -> Iterator[AddonLoss]:
-    """Say what a new or changed bucket means for the objects."""
+    """Yield notes on how a new or changed bucket affects the stored objects."""
     before, after = _read_bucket_name(live_web) if live_web else "", describe_bucket(entry).get("name", "")
     if before == after:
         return

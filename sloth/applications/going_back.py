@@ -1,4 +1,4 @@
-"""What a rollback of an application must not bring back: a database that it has left, replaced secrets, and removed callers."""
+"""Keeps a rollback from silently returning to an old database, to replaced secrets or to removed callers."""
 
 from __future__ import annotations
 
@@ -60,13 +60,16 @@ def with_present_replicas(objects: Sequence[Object], present: Sequence[Object]) 
 
 
 def with_present_callers(objects: Sequence[Object], client: Client) -> list[Object]:
-    """Return a revision with the callers that its policies have now, because a caller's deploy stores no revision here."""
+    """Return a revision with the callers that its live NetworkPolicies allow.
+
+    A caller's deploy stores no revision of this application.
+    """
     live = {identify(item): item for item in look_up(list(filter(is_own_policy, objects)), client) if item}
     return [with_callers(item, read_callers(live[identify(item)])) if identify(item) in live else item for item in objects]
 
 
 def read_database(workload: Object) -> str:
-    """Return the name of the database that its pods use, or ""."""
+    """Return the name of the database that the workload's pods use, or ""."""
     variables = [each for container in workload["spec"]["template"]["spec"]["containers"] for each in container.get("env", ())]
     sources = (each.get("valueFrom", {}) for each in variables if each["name"] == DATABASE_URL)
     return next((source["secretKeyRef"]["name"] for source in sources if "secretKeyRef" in source), "")

@@ -31,7 +31,7 @@ _TEMPORARY = re.compile(r"^/(run|dev|var/run|var/log)/|/(tmp|cache|\.cache)/")
 
 
 def parse_folders(words: Iterable[str]) -> tuple[str, ...]:
-    """Return the well-formed paths among these words. Images and members of the namespace control the words."""
+    """Return the well-formed paths in `words`. The input is untrusted: images and members of the namespace control it."""
     paths = {normalize(word) for word in words if len(word) <= _MAX_PATH_LENGTH and word.startswith("/")}
     return tuple(sorted(filter(_PATH.fullmatch, paths)))
 
@@ -46,7 +46,7 @@ def discards_files(deployment: Object) -> bool:
 
 
 def read_kept(claim: Object | None, deployment: Object | None) -> tuple[str, ...]:
-    """Return the declared directories that are kept already. They stay kept when a later image no longer declares them."""
+    """Return the image's VOLUMEs that the PVC already stores. They stay on the PVC when a later image no longer declares them."""
     return parse_folders(_read_annotation(claim or deployment or {"metadata": {}}).split())
 
 
@@ -55,7 +55,7 @@ def _read_annotation(item: Object) -> str:
 
 
 def list_unkept(web: Object, declared: Iterable[str]) -> list[str]:
-    """Return the declared directories that hold data, and at which the site mounts nothing."""
+    """Return the image's VOLUMEs that are not temporary directories, and at which the site mounts nothing."""
     mounted = {normalize(mount["mountPath"]) for mount in get_container(web).get("volumeMounts", ())}
     unkept = [folder for folder in declared if folder not in mounted and not is_temporary(folder)]
     return [] if discards_files(web) else unkept
@@ -68,7 +68,7 @@ def may_share_volume(values: Mapping[str, Any], live_web: Object | None) -> bool
 
 
 def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -> None:
-    """Refuse several replicas on directories that were kept for one replica. Raises UsageError."""
+    """Raise UsageError if several replicas would use VOLUMEs that the PVC stores for a single replica."""
     if kept and values.get("volume") != DISCARD and not may_share_volume(values, None):
         raise UsageError(
             "addons/unshared-volume",

@@ -136,7 +136,7 @@ class ImageChange:
         return self._run(image, pull, make_version or self._apply_directly, migrates=True)
 
     def find_previous(self) -> tuple[str, Build]:
-        """Return the last good build after an unfinished deploy, and otherwise the build before the present one."""
+        """Return the last good build after an unfinished deploy, and otherwise the build before the running build."""
         if self._is_unfinished():
             return self._running
         builds = filter(None, map(read_deployed, reversed(read_journal(self.app, self._client).deploys)))
@@ -185,7 +185,7 @@ class ImageChange:
         return result
 
     def _apply_directly(self, objects: Sequence[Object], _is_new: bool) -> Version:
-        """Return the version for a caller who has no access to the list of members in kube-system."""
+        """Return a Version that applies the objects directly, for a caller who cannot access the ApplySet in kube-system."""
         app, client = self.app, self._client
         apply = partial(apply_members, app, client)
 

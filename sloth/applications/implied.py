@@ -45,7 +45,7 @@ def needs_operator(entry: AddonSpec) -> bool:
 
 
 def list_needed(entry: AddonSpec) -> list[str]:
-    """Name the addons that an application needs, unless it names a class or an issuer of other software."""
+    """List the addons that an application needs, except where it uses the ingress class or issuer of other software."""
     values = entry.values
     is_routed = (is_site(entry) and values.get("ingressClass", TRAEFIK) == TRAEFIK) or list_public_ports(values)
     needed = [TRAEFIK] if is_routed else []
@@ -54,7 +54,7 @@ def list_needed(entry: AddonSpec) -> list[str]:
 
 
 def with_needed_names(names: Sequence[str], spec: ClusterSpec) -> list[str]:
-    """Return these names of addons, and those that their sites need."""
+    """Return `names` together with the names of the addons that those entries need."""
     named = [entry for entry in spec.addons if entry.name in names and is_application(entry)]
     operator = [OPERATOR for entry in spec.addons if entry.name in names and needs_operator(entry)]
     return list(dict.fromkeys([*names, *operator, *(name for entry in named for name in list_needed(entry))]))
@@ -65,7 +65,7 @@ def get_cert_manager_values(spec: ClusterSpec) -> Mapping[str, Any]:
 
 
 def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
-    """Return the spec with an issuer for each site, and with the addons that serve them. What it says itself stays."""
+    """Return the spec with an issuer for each site, and with the addons that the sites need. Explicit settings are kept."""
     entries = {entry.name: entry for entry in spec.addons}
     applications = list(filter(is_application, spec.addons))
     for name in dict.fromkeys(name for entry in applications for name in list_needed(entry)):
@@ -98,13 +98,19 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
 
 
 def _with_default_replicas(entry: AddonSpec, spec: ClusterSpec) -> AddonSpec:
-    """Give a site two pods if two nodes can run them. A patch may mount a volume, and `ignore` may leave the number to others."""
+    """Give a site two pods if two nodes can run them.
+
+    Skip entries with patches, which may mount a volume, or with `ignore`, which may leave the replica count to other software.
+    """
     is_plain = is_site(entry) and "replicas" not in entry.values and not (entry.patches or entry.ignore)
     return replace(entry, default_replicas=2) if is_plain and count_lasting_nodes(spec) > 1 else entry
 
 
 def _list_known_classes(spec: ClusterSpec) -> set[str]:
-    """List the classes whose controllers the policy of an isolated application selects, which needs them on the pod network."""
+    """List the ingress classes whose controllers an isolated application's NetworkPolicy can select.
+
+    Such a controller must run on the pod network.
+    """
     bundled = [component.name for component in running_components(spec, spec.kubernetes.version) if component.addon]
     known = {name for name in (TRAEFIK, "nginx") if any(name in each for each in bundled)}
     for entry in (entry for entry in spec.addons if entry.name == TRAEFIK and entry.enabled):

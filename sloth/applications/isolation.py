@@ -1,4 +1,4 @@
-"""Completes an entry's NetworkPolicies with the callers that the spec shows, and begins the isolation without a restart."""
+"""Adds the callers found in the spec to an entry's NetworkPolicies, and begins the isolation without restarting pods."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _WITHOUT_PODS = {"kube-node-lease", "kube-public"}
 
 
 def read_calls(entries: Collection[AddonSpec], fetcher: Fetcher) -> Calls:
-    """Return the calls of all these entries."""
+    """Return the Service references of all these entries."""
     calls = Calls()
     for entry in entries:
         calls |= fetcher.read_calls(entry)
@@ -36,7 +36,7 @@ def read_calls(entries: Collection[AddonSpec], fetcher: Fetcher) -> Calls:
 
 
 class Isolation:
-    """The policies of one entry in one cluster. Creating it raises ApiError.
+    """Computes the NetworkPolicies of one entry in one cluster. The constructor raises ApiError.
 
     `deployed` is the data of the entry's marker. `running` has its site's Deployment and its database server, if they exist.
     """
@@ -95,7 +95,7 @@ class Isolation:
         return with_callers(policy, calls.list_callers(policy) | kept)
 
     def adapt_templates(self, objects: Sequence[Object], live_web: Object | None) -> list[Object]:
-        """Return the objects without the parts of the isolation that must wait."""
+        """Return the objects without the parts of the isolation that are postponed."""
         objects = [item for item in objects if not (self.is_postponed and is_own_policy(item))]
         if not (self._entry.is_isolated_by_default and live_web) or drops_raw(live_web):
             return objects

@@ -1,4 +1,4 @@
-"""The ConfigMap `NAME-deploys`, which holds an application's lock and the notes that its deploys leave for each other.
+"""Manages the ConfigMap `NAME-deploys`, which holds an application's lock, deploy history and last failure.
 
 The journal belongs to no revision, so a rollback does not take it back. A ConfigMap serves as the lock because every role that
 can deploy may write ConfigMaps, but not always Leases.
@@ -59,7 +59,7 @@ def name_journal(name: str) -> str:
 
 
 def parse_journal(item: Object | None) -> Journal:
-    """Return an empty journal if the ConfigMap is missing or damaged."""
+    """Parse the journal from its ConfigMap. Return an empty journal if the ConfigMap is missing or damaged."""
     try:
         return msgspec.json.decode(((item or {}).get("data") or {}).get("journal", ""), type=prepare(Journal))
     except msgspec.MsgspecError:
@@ -67,7 +67,7 @@ def parse_journal(item: Object | None) -> Journal:
 
 
 def read_journal(app: Application, client: Client) -> Journal:
-    """Raises ApiError."""
+    """Read the application's journal from the cluster. Raises ApiError."""
     return parse_journal(_find(app, client, "configmaps", name_journal(app.name)))
 
 
@@ -121,7 +121,9 @@ def _render(app: Application, client: Client, data: dict[str, str]) -> Object:
 
 @contextmanager
 def lock_application(app: Application, client: Client, say: Say) -> Iterator[None]:
-    """Hold the application's lock, after waiting for another deploy. All requests are patient. Raises StateError, ApiError.
+    """Hold the application's lock, after waiting for any other deploy. Meanwhile, requests are retried during an API outage.
+
+    Raises StateError, ApiError.
 
     A database and a new application have no lock, because only commands with the cluster's lock can change them.
     """

@@ -1,4 +1,4 @@
-"""Completes an application's secrets with the cluster's values of those that this computer lacks, or has in an outdated copy."""
+"""Fills in an application's secrets from the cluster where the local values are missing or outdated."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class CompleteSecrets:
 
 
 def complete_secrets(entry: AddonSpec, local: AppSecrets, client: Client, warn: Callable[[str], None]) -> CompleteSecrets:
-    """Raises the error of a secret that the cluster lacks too; ApiError."""
+    """Return the local secrets, with the cluster's value for each secret that this computer cannot read.
+
+    Raises the secret's own error if the cluster lacks the value too. Raises ApiError.
+    """
     given = (*local.variables.values(), *local.files.values(), local.env_file_error)
     is_complete = not any(isinstance(value, SlothError) for value in given)
     live_variables, live_files = ({} if is_complete else _read_own(entry, part, client) for part in ("env", "files"))
@@ -80,7 +83,10 @@ def list_outdated(entry: AddonSpec, local: CompleteSecrets, client: Client, *, r
 def keep_newer_secrets(
     entry: AddonSpec, local: CompleteSecrets, outdated: Collection[str], client: Client, warn: Callable[[str], None]
 ) -> CompleteSecrets:
-    """Return the secrets for a deploy or an outdated copy, which deletes no variable and applies no old value."""
+    """Merge the local and the live secrets so that no variable is deleted and no outdated value is applied.
+
+    Used for a deploy, and when local secrets are outdated.
+    """
     variables = {name: value.decode() for name, value in _read_own(entry, "env", client).items()}
     live_files = _read_own(entry, "files", client)
     kept_files = {

@@ -1,4 +1,4 @@
-"""Lends the nodes' BusyBox to a container whose image has no shell."""
+"""Mounts the nodes' BusyBox as a shell into a container whose image has no shell."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ for name in sh cp mv rm mkdir; do busybox ln -sf busybox "bin/$name"; done
 
 
 def lend_shell(pod: Object, container: Object, image: str) -> None:
-    """Let the container run `sh`. It must run none of its own programs, because their libraries are hidden."""
+    """Mount BusyBox so that the container can run `sh`.
+
+    The container must not run the image's own programs, because the mounts hide their libraries.
+    """
     mount = {"name": _NAME, "mountPath": _FOLDER}
     lender = {
         "name": _NAME,

@@ -1,4 +1,4 @@
-"""What a deploy takes away from an application's users: its uptime, an address, its database server, or files."""
+"""Finds the losses that a deploy causes: downtime, a removed address, a deleted database server, or deleted files."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ Written: TypeAlias = dict[str, bool | None]  # directory -> whether a pod has wr
 def list_deploy_losses(
     app: Application, proposal: Proposal, client: Client, *, stops: bool, is_new_build: bool, inspects_later: bool
 ) -> list[AddonLoss]:
-    """List what a deploy takes away.
+    """List the losses that a deploy causes.
 
     `stops`: all pods stop first. `is_new_build`: the pods are replaced, although the proposal cannot show it yet.
     `inspects_later`: the deploy calls `inspect_running`, and then lists its losses again.
@@ -89,7 +89,10 @@ def list_deploy_losses(
 
 
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:
-    """Like `list_losses`, without the marker's fields, and without a second writer that is `shared` or was only stopped."""
+    """Return the result of `list_losses` without the harmless losses.
+
+    These are the marker's fields, and a second writer of a volume if the volume is `shared` or the Deployment was only stopped.
+    """
     accepted = set()
     for change in proposal.changes:
         was_stopped = change.live and change.entry.kind == "Deployment" and not change.live["spec"]["replicas"]
@@ -125,7 +128,7 @@ def _describe(change: Change, text: str) -> AddonLoss:
 
 
 def report_unkept_folders(name: str, objects: Sequence[Object], say: Say) -> None:
-    """Name the VOLUMEs of a deployed version that its PVC does not keep."""
+    """Warn about the VOLUMEs of a deployed version that the PVC does not store."""
     web, deployed = find_web(name, objects), read_deployed(find_marker_data(name, objects))
     if web and deployed and (unkept := list_unkept(web, deployed[1].folders or ())):
         say(
@@ -154,7 +157,7 @@ def refuse_lossy_restart(app: Application, client: Client) -> None:
 
 
 def _list_unkept_files(deployments: Sequence[Object], client: Client, inspects_later: bool) -> list[AddonLoss]:
-    """Return a loss for each folder whose files are deleted when the pods of these Deployments are replaced."""
+    """Return a loss for each directory whose files are deleted when the pods of these Deployments are replaced."""
     searches = [partial(_list_unkept, item, client, inspects_later) for item in deployments]
     return [loss for losses in together(searches) for loss in losses]
 
@@ -179,7 +182,7 @@ def _list_unkept(deployment: Object, client: Client, inspects_later: bool) -> li
 
 
 def find_unkept_folders(deployment: Object, client: Client) -> Written:
-    """Return the folders that the image declares and no volume keeps, each with whether a running pod has written there."""
+    """Map each VOLUME of the image that no PVC stores to whether a running pod has written files there."""
     found: Written = {}
     for pod in list_live_pods(deployment, client, phase="Running"):
         listed = search_pod(pod, client)
@@ -192,7 +195,10 @@ def find_unkept_folders(deployment: Object, client: Client) -> Written:
 
 
 def search_pod(pod: Object, client: Client) -> Written | None:
-    """Return None if no shell runs in the pod. Only a shell can tell, because Kubernetes does not report an image's volumes."""
+    """Map the pod's unpersisted VOLUMEs to whether they have new files, or return None if no shell runs in the pod.
+
+    A shell is needed because Kubernetes does not report an image's volumes.
+    """
     namespace, container = pod["metadata"]["namespace"], get_container(_as_workload(pod))["name"]
     timed = client.with_timeout(stretched(_SECONDS))
     with suppress(KubernetesError, ConnectError), marking_probes():
@@ -208,7 +214,10 @@ def _as_workload(pod: Object) -> Object:
 
 
 def _assume_written(pod: Object, client: Client) -> Written:
-    """Return the unkept directories of a pod that cannot be searched. A container that has ended has lost its files already."""
+    """Return the VOLUMEs that may hold unsaved files in a pod that cannot be inspected.
+
+    A container that has ended has already lost its files.
+    """
     meta, workload = pod["metadata"], _as_workload(pod)
     status = {each["name"]: each for each in pod["status"].get("containerStatuses", ())}.get(get_container(workload)["name"], {})
     if "deletionTimestamp" in meta or "running" not in status.get("state", {}):
@@ -257,7 +266,7 @@ def inspect_running(name: str, namespace: str, client: Client, wait: ServiceWait
 
 
 def list_newly_unkept(web: Object, declared: Sequence[str], client: Client) -> list[str]:
-    """Return the unkept VOLUMEs of a new version, apart from those that the running version does not keep either."""
+    """Return the new version's VOLUMEs that no PVC stores, except those that the running version already discards."""
     unkept = list_unkept(web, declared)
     (live,) = look_up([web], client) if unkept else (None,)
     if live is None:

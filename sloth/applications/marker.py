@@ -1,4 +1,4 @@
-"""The ConfigMap `NAME-deployed`, which holds the revision that an application runs.
+"""Reads and renders the marker: the ConfigMap `NAME-deployed`, which holds the revision that an application runs.
 
 The revision has two halves. `sloth up` writes the configuration, which does not depend on the image, and a deploy writes the
 build of the image. The ConfigMap is applied last, so it always describes a complete deploy.
@@ -96,7 +96,7 @@ def without_configuration(data: Mapping[str, str]) -> dict[str, str]:
 
 
 def read_configuration(data: Mapping[str, str]) -> Configuration | None:
-    """Return None for a marker that an earlier release wrote, or that is damaged."""
+    """Parse the configuration in a marker. Return None if an earlier release wrote the marker, or if it is damaged."""
     try:
         return msgspec.json.decode(data.get(CONFIGURATION, ""), type=prepare(Configuration))
     except msgspec.MsgspecError:
@@ -129,7 +129,7 @@ def convert_marker(data: Mapping[str, str], live_web: Object | None, digests: Ma
 
 
 def read_build(data: Mapping[str, str], image: str) -> Build | None:
-    """Return the build that runs under this name; None if the image is a new one."""
+    """Return the deployed build of `image`, or None if the marker does not record that image."""
     deployed = read_deployed(data)
     return deployed[1] if deployed and deployed[0] == image else None
 

@@ -1,4 +1,4 @@
-"""Runs an application's migration as a Job. Its one name keeps two migrations from running at once."""
+"""Runs an application's migration as a Job. The Job's fixed name prevents two migrations from running at once."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _CREATION = "sloth.dev/creation"  # a random annotation, by which a process reco
 
 @dataclass(frozen=True)
 class Migrator:
-    """`explain` makes the error from what happened and the Job's pods."""
+    """Runs a Job, such as a migration, and waits for its end. `explain` builds the error from a summary and the Job's pods."""
 
     client: Client
     seconds: float
@@ -43,7 +43,10 @@ class Migrator:
         return any(pod["spec"].get("nodeName") and not examine_pod("", pod).stuck for pod in pods)
 
     def await_earlier(self, live: Object) -> Object:
-        """Return the Job of an earlier deploy once it can be deleted. One that has begun is never stopped. Raises SlothError."""
+        """Wait until an earlier deploy's Job can be deleted, and return the Job. A Job that has started is never stopped.
+
+        Raises SlothError.
+        """
         if not self.is_running(live):
             return live
         self.say(Activity("waiting for the migration of an earlier deploy"))
@@ -78,7 +81,7 @@ class Migrator:
         return self.client.list("pods", meta["namespace"], labels=f"batch.kubernetes.io/controller-uid={meta['uid']}")
 
     def await_end(self, job: Object, *, container: str = "") -> Object:
-        """Return the Job when it has ended, or when its `container` has. Raises SlothError."""
+        """Wait until the Job, or its container named `container`, has ended, and return the Job. Raises SlothError."""
         reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
         start = unstuck = time.monotonic() - count_outage_seconds()
         while True:

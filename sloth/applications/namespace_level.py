@@ -26,7 +26,7 @@ _MARK = "sloth.dev/isolation"  # annotation of a namespace whose level was set f
 
 @dataclass(frozen=True)
 class LevelChange:
-    """A change of a namespace's label, from `before` to `after`. `obstacle` says why the label cannot be set."""
+    """A change of a namespace's Pod Security label from `before` to `after`. `obstacle` says why the label cannot be set."""
 
     namespace: str
     before: str = ""
@@ -39,13 +39,13 @@ class LevelChange:
         return [ObjectChange(action="change", kind="Namespace", name=self.namespace, fields=fields)] * (self.before != self.after)
 
     def apply(self, client: Client) -> None:
-        """Raises ApiError."""
+        """Set or remove the namespace's Pod Security label, if the level changes. Raises ApiError."""
         if self.before != self.after:
             client.patch("namespaces", self.namespace, _render_patch(self.after))
 
 
 def plan_level(entry: AddonSpec, objects: Sequence[Object], client: Client) -> LevelChange:
-    """Return what an entry with these objects changes in its namespace. A level that others have chosen is kept."""
+    """Return the change of the Pod Security level that the entry's namespace needs. A level that others have chosen is kept."""
     name = entry.namespace
     (live,) = look_up([bare_namespace(name)], client)
     labels, annotations = ((live or {}).get("metadata", {}).get(key) or {} for key in ("labels", "annotations"))

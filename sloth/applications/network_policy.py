@@ -69,7 +69,7 @@ def is_own_policy(item: Object) -> bool:
 
 
 def read_callers(policy: Object | None) -> set[str]:
-    """Return the namespaces that a policy allows because the spec shows their calls."""
+    """Return the namespaces that a policy allows because their entries in the spec refer to the isolated Service."""
     annotations = (policy["metadata"].get("annotations") or {}) if policy else {}
     return set(annotations.get(_CALLERS, "").split())
 

@@ -48,7 +48,7 @@ _TRAEFIK_HOST = re.compile(r"Host\(`([-.*a-z0-9]{1,253})`\)")
 
 @dataclass(frozen=True)
 class Assignments:
-    """What administrators have decided. The source is the histories in kube-system and the Namespace objects."""
+    """The domains that administrators have assigned, according to the histories in kube-system and the Namespace objects."""
 
     domains: Mapping[str, Sequence[str]]  # the namespaces that own each domain; applications can share a domain by path
     namespaces: Sequence[str]  # of all tenants and sites
@@ -113,7 +113,10 @@ def list_routed_hosts(client: Client) -> Iterator[tuple[str, str]]:
 
 
 def list_outdated(client: Client) -> list[Change]:
-    """Return what the policy and its binding need. A cluster gets the policy with its first tenant or site. Raises SlothError."""
+    """List the changes that the admission policy and its binding need. A cluster gets the policy with its first tenant or site.
+
+    Raises SlothError.
+    """
     assigned = read_assignments(client)
     if not assigned.namespaces and client.look_up([(_POLICIES, "", POLICY)]) == [None]:
         return []

@@ -27,7 +27,7 @@ def get_container(deployment: Object, name: str = CONTAINER) -> Object:
 
 
 def find_web(name: str, objects: Sequence[Object]) -> Object | None:
-    """Return the Deployment that serves; none for a database."""
+    """Return the Deployment of the application's web process, or None for a database."""
     return next((item for item in objects if (item["kind"], name_of(item)) == ("Deployment", name)), None)
 
 
@@ -47,14 +47,14 @@ def list_own(app: Application, client: Client, kind: str) -> list[Object]:
 
 
 def list_live_pods(deployment: Object, client: Client, *, phase: str = "") -> list[Object]:
-    """List its pods in that phase; without one, those that have not ended."""
+    """List the Deployment's pods that are in `phase`. Without a phase, list the pods that have not ended."""
     pods = client.list("pods", deployment["metadata"]["namespace"], labels=selector_text(deployment["spec"]["selector"]))
     phases = (phase,) if phase else (None, "Pending", "Running", "Unknown")
     return [pod for pod in pods if pod["status"].get("phase") in phases]
 
 
 def stay_with_volume(web: Object, client: Client) -> Object:
-    """Return the field that puts a pod on the node to which the site's volume is attached; none if any node will do."""
+    """Return the `nodeName` field that puts a pod on the node with the site's volume, or {} if any node is suitable."""
     has_volume = any("persistentVolumeClaim" in volume for volume in web["spec"]["template"]["spec"].get("volumes", ()))
     running = list_live_pods(web, client, phase="Running") if has_volume else []
     return {"nodeName": running[0]["spec"]["nodeName"]} if running else {}

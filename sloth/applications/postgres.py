@@ -60,7 +60,10 @@ class Primary:
 
     @property
     def as_owner(self) -> tuple[str, ...]:
-        """The prefix of a command. A statement then fails instead of skipping the rows that a forced policy hides."""
+        """The command prefix that connects as the application's role.
+
+        A statement then fails instead of skipping the rows that a forced row security policy hides.
+        """
         return ("env", f"PGUSER={self.owner}", "PGDATABASE=app", "PGOPTIONS=-c row_security=off")
 
 
@@ -148,7 +151,10 @@ def _describe_single_server(name: str) -> dict[str, Any]:
 
 
 def _describe_archiver(name: str) -> dict[str, Any]:
-    """With `replicas`, the StatefulSet hands its data to the operator, and then only receives the primary's WAL."""
+    """Return the template values for the StatefulSet of a database with `replicas`.
+
+    That StatefulSet hands its data to the operator, and then only receives the primary's WAL.
+    """
     is_receiving = {"command": ["test", "-e", "/var/run/postgresql/ready"]}
     return {
         "servers": {INSTANCE_OF: name, _ROLE: "primary"},

@@ -1,4 +1,4 @@
-"""Pulls an application's image before a deploy, and looks into the image."""
+"""Pulls an application's image before a deploy, and inspects the image."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def name_pull(application: str) -> str:
 def pull_image(
     web: Object, client: Client, failures: Failures, say: Say, *, again: bool = False, container: str = CONTAINER
 ) -> Build:
-    """Have a node pull the image of a workload's container: the node of its volume, if it has one. Raises SlothError.
+    """Pull the image of a workload's container onto a node: the node with the workload's volume, if any. Raises SlothError.
 
     `again`: query the registry even if the node has the tag.
     """
@@ -63,7 +63,10 @@ def complete_folders(build: Build, web: Object, busybox: str, failures: Failures
 
 
 def inspect_image(web: Object, busybox: str, failures: Failures, say: Say, *, node: str = "") -> tuple[str, ...] | None:
-    """List the VOLUMEs of the site's image with a lent shell. `node` runs that image, and may be cordoned. Raises SlothError."""
+    """List the VOLUMEs of the site's image, using a mounted BusyBox shell.
+
+    `node` is a node that runs the image, and may be cordoned. Raises SlothError.
+    """
     main = get_container(web)
     job = _render_pull(failures.app.name, web, main, failures.client, "IfNotPresent")
     pod = job["spec"]["template"]["spec"]
@@ -135,7 +138,7 @@ def _read_message(states: Sequence[Object]) -> str:
 
 
 def _read_folders(states: Sequence[Object]) -> tuple[str, ...] | None:
-    """Return what LIST_DECLARED has found, or None if it could not run."""
+    """Return the VOLUMEs that the script LIST_DECLARED has found, or None if the script could not run."""
     has_run = any(state["state"].get("terminated", {}).get("exitCode") == 0 for state in states[:1])
     return parse_folders(_read_message(states).splitlines()) if has_run else None
 

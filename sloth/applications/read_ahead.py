@@ -1,4 +1,4 @@
-"""Reads in parallel what the checks of a deploy would otherwise read one after the other. The reads decide nothing."""
+"""Prefetches in parallel the objects that a deploy's checks would otherwise read one by one. The reads decide nothing."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def read_entry_ahead(app: Application, client: Client, *more: Callable[[], object]) -> None:
-    """Read what an administrator needs to compare an entry with the cluster."""
+    """Prefetch the objects that an administrator needs to compare an entry with the cluster."""
     names = [
         ("namespaces", "", app.namespace),
         ("configmaps", app.namespace, name_marker(app.name)),
@@ -37,18 +37,18 @@ def read_entry_ahead(app: Application, client: Client, *more: Callable[[], objec
 
 
 def read_deploy_ahead(app: Application, client: Client) -> None:
-    """Also read the revisions and the pods, which an administrator needs to change the version."""
+    """Prefetch the entry's objects, revisions and pods, which an administrator needs to change the version."""
     history = partial(client.manifests.history, set_name(app.name), SPACE)
     files = partial(client.look_up, [(client.resource("secrets"), app.namespace, f"{app.name}-files")])
     read_entry_ahead(app, client, history, files, partial(read_pods_ahead, app, client))
 
 
 def read_pods_ahead(app: Application, client: Client) -> None:
-    """Raises ApiError."""
+    """Prefetch the pods of the application's Deployments. Raises ApiError."""
     read_ahead(*(partial(list_live_pods, item, client) for item in list_own(app, client, "deployments")))
 
 
 def read_plan_ahead(app: Application, objects: Sequence[Object], client: Client, *more: Callable[[], object]) -> None:
-    """Read what a plan for these objects needs."""
+    """Prefetch the live objects and the ApplySet that a plan for these objects needs."""
     members = partial(client.look_up, [(client.resource("configmaps"), SPACE, set_name(app.name))])
     read_ahead(partial(look_up, objects, client), members, *more)

@@ -62,7 +62,9 @@ class Replicas:
     seconds: float
 
     def deploy(self, server: Object, apply: Callable[[], object], await_server: Callable[[], None]) -> None:
-        """Call `apply`, which writes the StatefulSet `server` and its other objects, and move the data if their form changes.
+        """Deploy the database, and move its data if it gains or loses replicas.
+
+        `apply` writes the StatefulSet `server` and the database's other objects.
 
         The role in the Secret changes first on the way to replicas, and last on the way back. It thus shows whether a
         Cluster may exist, and an ordinary database costs one request.
@@ -266,7 +268,7 @@ class Replicas:
             sleep(1.0)
 
     def _create_admin_password(self) -> None:
-        """The operator and the StatefulSet's pod connect as the superuser. Applications do not get this Secret."""
+        """Create the superuser's Secret for the operator and the StatefulSet's pod. Applications do not get this Secret."""
         name = f"{self.name}-admin"
         if self._look_up("secrets", name) is None:
             metadata = {"name": name, "labels": {DATABASE: self.name}, "annotations": {KEEP: "true"}}

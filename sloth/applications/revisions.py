@@ -74,7 +74,7 @@ class Revisions:
 
     @remembering_reads()
     def propose(self, objects: Sequence[Object]) -> Proposal:
-        """Return what applying these objects would change."""
+        """Return the changes that applying these objects would make."""
         client = self._client
         read_plan_ahead(self._app, objects, client)
         sent = keep_ignored(without_filled_keys(objects, client), self._app.ignore, client)
@@ -84,7 +84,7 @@ class Revisions:
     def list_losses(
         self, objects: Sequence[Object], *, is_new_build: bool = False, inspects_later: bool = False
     ) -> list[AddonLoss]:
-        """List what a switch to these objects would destroy."""
+        """List the losses that a switch to these objects would cause."""
         app, client, proposal = self._app, self._client, self.propose(objects)
         stops = is_exclusive(objects) and (is_new_build or runs_other_version(app, objects, client) or self._replaces(proposal))
         losses = list_deploy_losses(app, proposal, client, stops=stops, is_new_build=is_new_build, inspects_later=inspects_later)
@@ -107,7 +107,7 @@ class Revisions:
         return any(replaces_pods(change) for change in list_running(proposal) if change.entry.name == self._app.name)
 
     def make_version(self, objects: Sequence[Object], title: str, consent: Consent, say: Say, *, stores: bool = True) -> Version:
-        """Return the version that applies these objects. If it `stores`, the objects become the newest revision."""
+        """Return the Version that applies these objects. With `stores`, the objects also become the newest revision."""
         name, client = self._app.name, self._client
 
         @remembering_reads()
@@ -163,7 +163,7 @@ class Revisions:
         return next((self._describe(each, previous) for each in differing), None)
 
     def _list_content(self, objects: Sequence[Object]) -> list[Object]:
-        """Return what distinguishes one state from another. A revision that only repaired drift is no other state."""
+        """Return the objects by which two revisions are compared. A revision that only repaired drift counts as equal."""
         items = [as_stored(item) for item in objects if not is_marker(self._app.name, item)]
         items = [item for item in items if item["kind"] != "NetworkPolicy"]  # a rollback keeps the present policies
         return sorted(without_ignored(items, self._app.ignore), key=identify)
@@ -230,7 +230,7 @@ def find_target(
 def roll_back(
     entry: AddonSpec, target: Target, client: Client, say: Say, *, seal: Seal, key: str, consent: Consent, restores_secrets: bool
 ) -> bool:
-    """Switch to that revision. Raises SlothError, ManyErrors."""
+    """Roll the application back to the revision `target`. Raises SlothError, ManyErrors."""
     app = Application.from_entry(entry)
     with lock_application(app, client, say), remembering_reads():
         read_deploy_ahead(app, client)

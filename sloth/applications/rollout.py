@@ -1,4 +1,4 @@
-"""Waits for an application's new pods, and says why one does not start."""
+"""Waits for an application's new pods, and diagnoses the pods that do not start."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _STARTING = (429, 502, 503, 504)  # a proxy in the pod sends 502 and 504 while t
 
 @dataclass(frozen=True)
 class Problem:
-    """Why a workload is not ready. `stuck`: waiting will hardly help."""
+    """The reason why a workload is not ready. `stuck` is true if waiting is unlikely to help."""
 
     deployment: str
     text: str
@@ -97,7 +97,10 @@ def _read_probe_statuses(client: Client, namespace: str, pods: Sequence[Object])
 
 
 def _find_problems(name: str, deployment: Object | None, sets: Sequence[Object], pods: Sequence[Object]) -> Iterator[Problem]:
-    """Only the pods of its newest revision count: the old ones may be what this deploy mends."""
+    """Yield the reasons why a workload is not ready.
+
+    Only pods of the newest revision count, because this deploy may be the fix for the old pods.
+    """
     if deployment is None:
         yield Problem(name, "it was deleted", stuck=True)
         return
@@ -128,7 +131,7 @@ def _is_owned(item: Object, owners: set[str]) -> bool:
 
 
 def examine_pod(deployment: str, pod: Object) -> Problem:
-    """Say why a pod is not ready. A container may end once before that counts as a crash."""
+    """Return the reason why a pod is not ready. A container may exit once before an exit counts as a crash."""
     name = pod["metadata"]["name"]
     for container in list_statuses(pod):
         state = judge_container(container)
@@ -147,7 +150,7 @@ def choose_worst(problems: Sequence[Problem]) -> Problem:
 
 
 def read_log(client: Client, namespace: str, pod: str, container: str) -> list[str]:
-    """Return its last lines, or none if they cannot be read."""
+    """Return the last lines of a container's log, or an empty list if the log cannot be read."""
     for previous in (False, True):  # it may have just been started again
         with suppress(SlothError):
             if lines := list(client.logs(pod, namespace, container=container, previous=previous, tail=LOG_LINES)):

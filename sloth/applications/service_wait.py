@@ -1,4 +1,4 @@
-"""Lets the pods that run only once wait for their Services, because a NetworkPolicy refuses a new pod for a second or two."""
+"""Makes the pods of Jobs wait for their Services, because a NetworkPolicy blocks a new pod for a second or two."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ done
 
 
 def with_wait(objects: Sequence[Object], name: str, wait: ServiceWait | None) -> list[Object]:
-    """Return the objects of the application `name`, with the wait in its migration and its scheduled jobs."""
+    """Return the objects of the application `name`, with the waiting init container in its migration and scheduled jobs."""
     found = copy.deepcopy(list(objects))
     for item in found:
         if item["kind"] == "CronJob":

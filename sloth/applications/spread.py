@@ -1,4 +1,4 @@
-"""The defaults with which an application depends on as few nodes as possible."""
+"""Adds the defaults for pod placement and DNS with which an application depends on as few nodes as possible."""
 
 from __future__ import annotations
 

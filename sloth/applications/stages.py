@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def apply_members(app: Application, client: Client, objects: Sequence[Object]) -> None:
-    """Write objects that are in the application's list of members already, in parallel and without a plan. Raises ApiError."""
+    """Apply objects that already belong to the application's ApplySet, in parallel and without a plan. Raises ApiError."""
     members = ApplySet(set_name(app.name), SPACE)
     kept = keep_ignored(objects, app.ignore, client)
     items = [item_of(Manifest(item, name_of(item)), app.namespace, True, members) for item in kept]
@@ -37,7 +37,10 @@ class Stages:
         self._tried: set[tuple[str, str, str]] = set()  # plain updates that have passed a dry run
 
     def apply(self, objects: Sequence[Object]) -> None:
-        """Raises SlothError, ManyErrors. The first stage plans the whole version, so that a refusal precedes every change."""
+        """Apply the objects of one stage. The first stage plans the whole version, so that a refusal comes before any change.
+
+        Raises SlothError, ManyErrors.
+        """
         staged = set(map(identify, objects))
         if staged <= self._tried:
             apply_members(self._app, self._client, objects)

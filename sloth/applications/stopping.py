@@ -60,7 +60,10 @@ def _may_run(pod: Object) -> bool:
 
 
 def resume_jobs(app: Application, client: Client, objects: Sequence[Object]) -> None:
-    """Undo `pause_jobs`, also that of a deploy that was killed. `objects` may ask for a suspended job. Raises ApiError."""
+    """Resume the CronJobs that `pause_jobs` suspended, even in a deploy that was killed.
+
+    A CronJob that `objects` declare as suspended stays suspended. Raises ApiError.
+    """
     suspended = {name_of(item) for item in objects if item["kind"] == "CronJob" and item["spec"].get("suspend")}
     for item in list_own(app, client, "cronjobs"):
         if _PAUSED in (item["metadata"].get("annotations") or {}):

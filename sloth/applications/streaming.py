@@ -1,4 +1,7 @@
-"""Asks a database's primary which replicas receive its WAL. CloudNativePG calls a replica Ready that never will again."""
+"""Asks a database's primary which replicas receive its WAL.
+
+CloudNativePG reports a replica as Ready even if the replica will never receive WAL again.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,10 @@ def find_idle_replicas(client: Client, database: Object, pods: Iterable[Object])
 
 
 def drop_lost_slot(client: Client, namespace: str, primary: str, replica: str) -> None:
-    """Let a new copy stream. It gets the name and thus the slot of the former copy, and the operator never repairs a slot."""
+    """Drop a replica's lost replication slot, so that a recreated replica can stream.
+
+    The new replica inherits the old name and slot, and the operator never repairs a slot.
+    """
     query = f"select pg_drop_replication_slot(slot_name) {_LOST_SLOTS} and slot_name = '{_name_slot(replica)}'"
     with suppress(ConnectError, KubernetesError):  # `status` then reports the new copy
         _ask(client, namespace, primary, query)

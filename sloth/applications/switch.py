@@ -60,7 +60,7 @@ _KEPT_DIGESTS = 2000
 
 @dataclass(frozen=True, kw_only=True)
 class Version:
-    """The objects of one version, and the way to write them."""
+    """The objects of one version of an application, and the functions that apply the objects."""
 
     title: str
     objects: Sequence[Object]
@@ -79,10 +79,10 @@ def runs_other_version(app: Application, objects: Sequence[Object], client: Clie
 
 
 class Switch:
-    """One change of version. The caller holds the application's lock."""
+    """Switches an application from one version to another. The caller holds the application's lock."""
 
     def __init__(self, app: Application, client: Client, say: Say, *, is_from_spec: bool = False, key: str = "") -> None:
-        """`key` is the cluster's key for digests, which a caller that changes secrets must pass."""
+        """Prepare a switch. `key` is the cluster's key for digests, which a caller that changes secrets must pass."""
         self._app, self._client, self._say, self._key = app, client, say, key
         self._failures = Failures(app, client, is_from_spec)
         self._migrator = Migrator(client, app.step_seconds, say, self._failures.explain_migration)
@@ -137,7 +137,7 @@ class Switch:
 
     @remembering_reads()
     def _begin(self, version: Version) -> None:
-        """Note the switch before its first change, so that a later run can tell if this process is killed."""
+        """Record the switch in the journal before its first change, so that a later run can detect a killed process."""
         app, client = self._app, self._client
         read_ahead(partial(list_own, app, client, "deployments"), partial(self._failures.redact, ""))
         replaced = list_replaced(version.objects, client, self._key) if self._key else []
@@ -158,7 +158,7 @@ class Switch:
             self._is_noted = True
 
     def _start(self, version: Version, *, is_going_back: bool = False, verify: Callable[[], None] = lambda: None) -> None:
-        """Stop if the volume is unshared, migrate, start the site, and then the workers and jobs."""
+        """Deploy the version: stop the pods if the volume is unshared, migrate, start the site, then workers and jobs."""
         end_snapshot()
         app, client, objects = self._app, self._client, version.objects
         server = find_server(objects)
@@ -258,7 +258,7 @@ class Switch:
         )
 
     def _recover(self, title: str, error: SlothError, find_last_good: Callable[[], Version | None]) -> None:
-        """Go back, and add the result and the outage to the error and to `failure`."""
+        """Roll back after a failure, and add the result and the duration of the outage to `error` and to `failure`."""
         try:
             result, is_back = self._go_back(error, find_last_good) if self._has_begun else ("no pod was changed", True)
         except (SlothError, ManyErrors) as second:
@@ -277,7 +277,7 @@ class Switch:
         error.detail = "\n".join(filter(None, [error.detail, result, outage]))
 
     def _go_back(self, error: SlothError, find_last_good: Callable[[], Version | None]) -> tuple[str, bool]:
-        """Return the result as a sentence, and whether the last good version runs."""
+        """Restore the last good version. Return the result as a sentence, and whether that version now runs."""
         app, client = self._app, self._client
         version = find_last_good()
         if version is None:
@@ -306,6 +306,6 @@ def find_migration(app: Application, client: Client) -> Object | None:
 
 
 def name_version(name: str, objects: Sequence[Object], default: str = "") -> str:
-    """Return the version that the marker among these objects names."""
+    """Return the version name that the marker among these objects records, or else `default`."""
     deployed = read_deployed(find_marker_data(name, objects))
     return name_image_version(deployed[0]) if deployed else default

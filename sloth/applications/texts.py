@@ -1,4 +1,4 @@
-"""Resolves the variables and commands of an application's processes, and finds the texts that cannot be resolved."""
+"""Resolves the variables and commands of an application's processes, and reports the values that cannot be resolved."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _ITEM_BYTES = len('{"name":"","value":""},')
 
 
 def escape(text: str) -> str:
-    """Return a text as a pod's spec needs it. Kubernetes expands `$(NAME)`, and reads `$$` as `$`."""
+    """Escape a string for a pod's spec. Kubernetes expands `$(NAME)`, and reads `$$` as `$`."""
     return _SECRET.sub(r"$(\1)", text.replace("$", "$$"))
 
 
@@ -38,7 +38,7 @@ class Variables:
     """The variables of one process. The methods raise TextError, and their results never contain a secret variable's value."""
 
     def __init__(self, entry: AddonSpec, secrets: Secrets, own: Mapping[str, Any]) -> None:
-        """`own` has the values in which the process differs from the entry."""
+        """Collect the variables of a process. `own` holds the process's values that override the entry's values."""
         self.written: dict[str, Any] = {"PORT": entry.values["port"]} if entry.values.get("port") else {}
         self._has_database = bool(name_database(entry))
         if self._has_database:
@@ -77,7 +77,7 @@ class Variables:
         return path if _SECRET.search(resolved) else resolved
 
     def reveal(self, text: str) -> str:
-        """Return a resolved text as the container gets it."""
+        """Return a resolved string with the secrets' values in place of their placeholders, as the container sees it."""
         return _SECRET.sub(lambda found: self._secrets.get(found[1], _UNKNOWN), text)
 
     def measure(self, text: str) -> int:
@@ -104,7 +104,7 @@ class Variables:
 
 
 def list_processes(values: Mapping[str, Any]) -> dict[Place, Mapping[str, Any]]:
-    """Return the own values of the site, the migration, the workers and the jobs, by their place."""
+    """Map the path in `values` of each process (site, migration, workers, jobs) to that process's own values."""
     processes: dict[Place, Mapping[str, Any]] = {("command",): {"command": values.get("command", ())}}
     if values.get("migrate"):
         processes["migrate",] = {"command": values["migrate"]}
@@ -157,7 +157,7 @@ def _list_texts(
 
 
 def list_text_errors(entry: AddonSpec, secrets: Secrets) -> dict[Place, ConfigError]:
-    """Return an error for each variable and command that cannot reach its pod."""
+    """Return an error for each variable and command that cannot be resolved, or that exceeds a limit."""
     return {
         place: ConfigError("config/app-text", f"{entry.name}: `{'.'.join(place)}` {error.problem}", hint=error.advice)
         for place, error in _find_problems(entry, secrets).items()

@@ -1,4 +1,4 @@
-"""Manifests and charts of addons, from the places where their projects publish them.
+"""Downloads the manifests and charts of addons from the URLs where their projects publish them.
 
 They are stored as JSON, because every run reads them and a megabyte of YAML takes a third of a second: manifests as a list of
 objects, a chart as a map of its files. `sloth.lock` and mirrors pin these bytes, so their form must not change.
@@ -30,7 +30,7 @@ _LIMIT = 100 << 20  # bytes of a download, and of an unpacked chart
 
 
 def addresses(variant: Variant) -> list[str]:
-    """The URLs of a file, in order. Raises ConfigError if its addon.yaml has none."""
+    """Return the URLs of an addon's file, in order. Raises ConfigError if the addon.yaml has no `url`."""
     need = variant.need
     if not need.url:
         raise ConfigError(
@@ -43,7 +43,7 @@ def addresses(variant: Variant) -> list[str]:
 
 
 def file_recipe(need: Need) -> str:
-    """What a pin notes besides the digest. A pin of another revision is replaced instead of compared."""
+    """Return the revision that a pin records besides the digest. A pin of another revision is replaced instead of compared."""
     return f"revision {need.revision}" if need.revision else ""
 
 
@@ -63,7 +63,7 @@ def fetch_file(variant: Variant, store: Store, http: Http, registries: Registrie
 
 
 def _stored_form(urls: Sequence[str], bodies: Sequence[bytes]) -> bytes:
-    """The JSON for what these URLs gave. Raises MachinesError."""
+    """Convert the downloaded chart or manifests to the JSON that is stored. Raises MachinesError."""
     found: object
     if urls[0].startswith(_OCI) or urls[0].endswith(".tgz"):
         found = _read_chart(urls[0], bodies[0])
@@ -97,7 +97,7 @@ def _unavailable(code: str, url: str, variant: Variant, why: str) -> MachinesErr
 
 
 def _read_objects(url: str, body: bytes) -> list[Any]:
-    """A proxy's error page must not be pinned as a manifest."""
+    """Parse and validate a downloaded manifest, so that a proxy's error page is never pinned as a manifest."""
     try:
         found = [item for item, _ in documents(decoded(body)) if item]
     except NotReadable as error:
@@ -108,7 +108,10 @@ def _read_objects(url: str, body: bytes) -> list[Any]:
 
 
 def _read_chart(url: str, body: bytes) -> dict[str, str]:
-    """Files of a chart's archive by their paths below its top folder. Bytes that are not UTF-8 are kept as surrogates."""
+    """Map the paths in a chart's archive, without the top directory, to the files' contents.
+
+    Bytes that are not UTF-8 are kept as surrogates.
+    """
     files, size = {}, 0
     try:
         with tarfile.open(fileobj=io.BytesIO(body), mode="r:gz") as archive:

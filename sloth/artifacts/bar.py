@@ -28,7 +28,7 @@ def _busy_cores() -> float:
 
 
 class Bar:
-    """Progress in CPU seconds of the reference machine; `pace` converts them to seconds of this machine."""
+    """Tracks build progress in CPU seconds of the reference machine. `pace` converts those to CPU seconds of this machine."""
 
     def __init__(self, emit: Emit, total: float, pace: float, check: Callable[[], None] = lambda: None) -> None:
         self._emit = emit
@@ -58,7 +58,7 @@ class Bar:
         self._emit(Event(kind="progress", title=TITLE, detail=f"{what}, {left} left", done=self.done, total=self._total))
 
     def left(self) -> float:
-        """Remaining seconds: first estimated, then increasingly from the measured pace."""
+        """Return the remaining seconds. The estimate relies more on the measured speed as the build proceeds."""
         return (self._total - self.done) * self.pace() / _busy_cores()
 
     def pace(self) -> float:

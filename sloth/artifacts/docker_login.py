@@ -40,17 +40,17 @@ class Login:
 
 
 class LoginUnreadableError(Exception):
-    """Docker's configuration or a credential helper is broken. The text has nothing of their content."""
+    """Docker's configuration or a credential helper is broken. The message never quotes the file or the helper's output."""
 
 
 def registry_name(address: str) -> str:
-    """`HOST[:PORT]` of an address with or without scheme and path; `docker.io` for all names of Docker Hub."""
+    """Return the `HOST[:PORT]` of an address that may have a scheme and a path. Every name of Docker Hub gives `docker.io`."""
     host = re.sub(r"^\w+://", "", address).partition("/")[0].lower()  # a path may contain another URL
     return HUB if host in _HUB_HOSTS else host
 
 
 def stored_login(registry: str) -> Login | None:
-    """The login for that registry, or None. Raises LoginUnreadableError."""
+    """Return the login that Docker has stored for `registry`, or None. Raises LoginUnreadableError."""
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     try:
         config = json.loads(path.read_text(encoding="utf-8").strip() or "{}")

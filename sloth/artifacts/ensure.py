@@ -1,4 +1,4 @@
-"""Provides all artifacts that nodes need: from any source into the local mirror and the lock."""
+"""Downloads or builds all artifacts that nodes need, stores them in the local mirror, and pins them in the lock file."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def ensure(
     authorities: str = "",
     node_source: NodeSource = "upload",
 ) -> tuple[Artifact, ...]:
-    """Make the mirror in `directory` (default: `mirror` in `cache`) hold all needs, and pin them in the lock.
+    """Download or build all `needs` into the mirror in `directory` (default: `mirror` in `cache`), and pin them in the lock.
 
     What the lock pins of the needs `beside` (another version of Kubernetes, that some nodes run meanwhile) stays pinned, and so
     does what it pins for other architectures: people with different machines share one lock.
@@ -92,7 +92,10 @@ def ensure(
 
 
 def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: Source, **more: Any) -> tuple[Artifact, ...]:
-    """`ensure` for several architectures. All get the origin of the first, because versions and tags depend on it."""
+    """Provide the artifacts for several architectures.
+
+    All architectures use the origin of the first, because versions and tags depend on the origin.
+    """
     found: list[Artifact] = []
     for arch in architectures:
         found += ensure(needs, source=source, arch=arch, **more)
@@ -102,14 +105,20 @@ def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: 
 
 
 def required_needs(needs: Sequence[Need], lock: Lock, update: Collection[str] = (), *, arch: str = ARCH) -> tuple[Need, ...]:
-    """The needs of an architecture, without the optional ones that this lock was made without: its cluster stays as it is."""
+    """Return the artifacts that an architecture needs.
+
+    Optional artifacts that an existing lock file does not pin are omitted, so that the lock file's cluster stays unchanged.
+    """
     pinned = {variant.need for variant in _every(needs, ARCHITECTURES) if lock.pin(variant)}
     needs = [need for need in needs if not need.architectures or arch in need.architectures]
     return tuple(need for need in needs if not need.optional or not pinned or need in pinned or need.name in update)
 
 
 def keep_pinned_version(need: Need, lock: Lock) -> Need:
-    """The need in an earlier version, if the lock pins that: its cluster may have only a mirror, which lacks the new one."""
+    """Return `need` in an earlier version if the lock file pins that version.
+
+    The cluster may have only a mirror, which lacks the new version.
+    """
     earlier = (replace(need, version=version) for version in need.earlier)
     return next((each for each in earlier if any(map(lock.pin, _every([each], ARCHITECTURES)))), need)
 
@@ -124,14 +133,14 @@ def _has_recipe(need: Need) -> bool:
 
 
 def _without_foreign_builds(lock: Lock, needs: Sequence[Need]) -> Lock:
-    """Drop the pins of builds if the distribution, which is the first need, is new to the lock and can only be downloaded."""
+    """Drop the pins of source builds if the distribution (the first of `needs`) is not yet pinned and can only be downloaded."""
     if not needs or _has_recipe(needs[0]) or any(pin.name == needs[0].name for pin in lock.entries):
         return lock
     return replace(lock, entries=tuple(pin for pin in lock.entries if pin.origin != "source"))
 
 
 def _pinned_origin(lock: Lock, needs: Sequence[Need], arch: str) -> str:
-    """Origin of the pins for this architecture, else for another one; "" if there are none."""
+    """Return the origin of the pins for this architecture, or else for any architecture, or "" if nothing is pinned."""
     return pinned_origin(lock, _every(needs, [arch])) or pinned_origin(lock, _every(needs, ARCHITECTURES))
 
 
@@ -156,7 +165,7 @@ def find_complete(
     arch: str = ARCH,
     node_source: NodeSource = "upload",
 ) -> tuple[Artifact, ...] | None:
-    """The result of `ensure` if nothing has to be downloaded or built, else None."""
+    """Return all needed artifacts if nothing has to be downloaded or built, and otherwise None."""
     lock = read_lock(lock_path)
     work = _Work(
         needs=required_needs(needs, lock, arch=arch),
@@ -241,11 +250,11 @@ class _Work:
         return [Variant(need=need, origin=origin, arch=self.arch) for need in needs]
 
     def _preferred(self) -> tuple[Origin, ...]:
-        """Origins in the order to try them: first the one that the lock was made from."""
+        """Return the origins in the order in which to try them, starting with the origin of the lock file's pins."""
         return ("source", "upstream") if self.pinned_origin == "source" else ("upstream", "source")
 
     def _pinned(self) -> Found | None:
-        """All artifacts as pinned, if the store has them. Those of a mirror may have different origins."""
+        """Return all artifacts as pinned, or None if one is missing. A mirror's artifacts may have different origins."""
         found: list[One] = []
         for need in self.needs:
             variants = [Variant(need=need, origin=origin, arch=self.arch) for origin in self._preferred()]
@@ -261,7 +270,7 @@ class _Work:
         return list(local.values()) if len(local) == len(self._variants(origin)) else None
 
     def _local(self, origin: Origin) -> dict[Need, One]:
-        """Those that are here: as pinned, or without a pin as the local mirror lists them."""
+        """Return the locally available artifacts: as pinned, or as the local mirror lists them if they have no pin."""
         listed = {(each.file, each.origin): each for each in self.mirror.entries()}
         return {
             variant.need: one
@@ -282,7 +291,7 @@ class _Work:
         return stored
 
     def _as_mirrored(self, variant: Variant, pin: Entry) -> One | None:
-        """The pinned artifact without its bytes, if an earlier run has found it in a mirror's index."""
+        """Return the pinned artifact without its content, if an earlier run has found the artifact in a mirror's index."""
         note = self.store.note(listed_key(pin.sha256))
         digest = note if pin.kind == "image" and pin.origin == "source" else pin.digest
         if not note or (pin.kind == "image" and not digest):
@@ -326,7 +335,7 @@ class _Work:
         )
 
     def _download(self, http: Http) -> Found:
-        """Keep what is here, and download the rest."""
+        """Download the artifacts that are not available locally, and return all artifacts."""
         upstream, found = self._upstream(http), self._local("upstream")
         missing = [variant for variant in self._variants("upstream") if variant.need not in found]
         spare = [each.need for each in missing if each.need.optional and not self.lock.pin(each)]
@@ -345,7 +354,7 @@ class _Work:
         return upstream.pin(needs) if self.node_source == "releases" else upstream.fetch(needs)
 
     def _if_released(self, upstream: Upstream, need: Need) -> Found:
-        """An optional need, or nothing if its release has no such file with a checksum."""
+        """Fetch an optional artifact. Return an empty list if the release has no such file with a checksum."""
         try:
             return self._fetch_or_pin(upstream, [need])
         except MachinesError as error:
@@ -356,7 +365,10 @@ class _Work:
             return []
 
     def _pinned_by_tag(self, variant: Variant) -> Entry | None:
-        """The pin of an image without a digest. No registry can be asked for that content, so a download renews it."""
+        """Return the pin of an upstream image if the pin has no digest.
+
+        No registry can be asked for that exact content, so a download renews the pin.
+        """
         pin = self.lock.pin(variant)
         return pin if pin and pin.kind == "image" and pin.origin == "upstream" and not pin.digest else None
 
@@ -371,7 +383,7 @@ class _Work:
         return [kept.get(need) or built[need] for need in needs]
 
     def _renew(self, built: Sequence[Artifact]) -> None:
-        """Replace pins with an older recipe, and report it. Raises StateError.
+        """Replace the pins that have an older recipe, and report the change. Raises StateError.
 
         Only for what was built or downloaded here: a mirror may claim any recipe.
         """
@@ -387,7 +399,7 @@ class _Work:
             self.emit(Event(kind="note", title=text))
 
     def _have_toolchain(self, outage: Sequence[str]) -> None:
-        """Find Go, after no release server has answered. Raises MachinesError."""
+        """Check that Go is available for a build, after no release server has responded. Raises MachinesError."""
         from sloth.artifacts.build_from_source.toolchain import find_toolchain
 
         try:

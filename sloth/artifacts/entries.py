@@ -1,4 +1,4 @@
-"""Lists of artifacts as JSON, one line for each: what `sloth.lock` and a mirror's `index.json` hold."""
+"""Reads and writes the JSON list of artifacts in `sloth.lock` and in a mirror's `index.json`, one artifact per line."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Entry:
 
 
 def is_pinned_by_manifest(image: Entry | Artifact) -> bool:
-    """Whether the pin was made without downloading the image. Its `sha256` is then the manifest's, not an archive's."""
+    """Return whether the image was pinned without a download. `sha256` is then the manifest's digest, not an archive's."""
     return image.digest == f"sha256:{image.sha256}"
 
 
@@ -48,12 +48,14 @@ def entry(artifact: Artifact) -> Entry:
 
 
 def keep_unknown_fields(new: Entry, known: Iterable[Entry]) -> Entry:
-    """The new entry, with the further fields of a known one for the same content."""
+    """Return `new` with the unknown fields of the entry in `known` that has the same content."""
     return next((replace(new, more=each.more) for each in known if replace(each, digest=new.digest) == new), new)
 
 
 def dump(entries: Iterable[Entry], images: Images = NO_IMAGES, more: Mapping[str, Any] = _NOTHING) -> str:
-    """Text of a list: ordered, one line for each, so that a changed artifact is a changed line. Then clouds' images, if any.
+    """Serialize the entries, sorted and one per line, so that a changed artifact is one changed line.
+
+    The cloud images follow, if there are any.
 
     `more`: fields that a newer sloth added (`load_more`).
     """
@@ -70,7 +72,7 @@ def _as_dict(each: Entry) -> dict[str, Any]:
 
 
 def load(text: str) -> list[Entry]:
-    """Read such a list. Raises ValueError, in words, for anything that is not one."""
+    """Parse a JSON list of artifacts. Raises ValueError with a readable message if the text is not such a list."""
     document = json.loads(text)
     if not isinstance(document, dict) or not isinstance(document.get("artifacts"), list):
         raise ValueError("not a list of artifacts")
@@ -80,7 +82,7 @@ def load(text: str) -> list[Entry]:
 
 
 def load_images(text: str) -> Images:
-    """The images that such a list pins. Raises ValueError, in words."""
+    """Return the cloud images that a JSON list of artifacts pins. Raises ValueError with a readable message."""
     found = json.loads(text).get("images", {})
     clouds = found.values() if isinstance(found, dict) else (None,)
     if not all(isinstance(pins, dict) and all(isinstance(pin, str) for pin in pins.values()) for pins in clouds):
@@ -89,7 +91,7 @@ def load_images(text: str) -> Images:
 
 
 def load_more(text: str) -> Mapping[str, Any]:
-    """The fields that a newer sloth added to the list itself."""
+    """Return the top-level fields that a newer sloth has added to a JSON list of artifacts."""
     return {key: value for key, value in json.loads(text).items() if key not in ("schema", "artifacts", "images")}
 
 

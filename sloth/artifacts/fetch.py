@@ -1,4 +1,7 @@
-"""HTTP GET as artifacts need it: bounded in time, size and attempts, resumed where the server can, never from https to http."""
+"""Downloads artifacts over HTTP, with limits on time, size and attempts.
+
+Resumes a download if the server supports that, and never follows a redirect from https to http.
+"""
 
 from __future__ import annotations
 
@@ -70,11 +73,11 @@ class Http:
         return b"".join(self.chunks(url, headers=headers, limit=limit))
 
     def post(self, url: str, form: Mapping[str, str]) -> bytes:
-        """Send a form that may be sent twice, and return a small body. Raises Refused, or MachinesError."""
+        """POST a form, and return the small response body. The form may be sent twice. Raises Refused or MachinesError."""
         return b"".join(_Transfer(self, url, {}, 1 << 22, urlencode(form).encode()).run())
 
     def page(self, url: str, headers: Mapping[str, str]) -> tuple[bytes, str]:
-        """One page of a list, and its `Link` header. Raises Refused, or MachinesError."""
+        """Return one page of a paginated list, and its `Link` header. Raises Refused or MachinesError."""
         transfer = _Transfer(self, url, dict(headers), 1 << 26)
         return b"".join(transfer.run()), transfer.link
 
@@ -114,7 +117,7 @@ class Http:
 
 
 def tls_context(authorities: str) -> SSLContext | None:
-    """A context with this machine's certificate authorities and these (PEM); None if there are no further ones."""
+    """Return a TLS context that trusts this machine's CAs and the PEM certificates in `authorities`; None if that is empty."""
     return create_tls_context(authorities) if authorities else None
 
 

@@ -1,4 +1,4 @@
-"""Artifacts from a foreign mirror, a folder or a URL with the same layout. Its index is compared with `sloth.lock`."""
+"""Fetches artifacts from an external mirror, which is a directory or a URL, and compares its index with `sloth.lock`."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ MIRROR_HTTP = Http(schemes=frozenset({"https", "http"}))
 
 
 class ForeignMirror:
-    """One mirror, read-only."""
+    """Read-only access to one external mirror."""
 
     def __init__(self, address: str, store: Store, emit: Emit, *, http: Http = MIRROR_HTTP, arch: str = ARCH) -> None:
-        """`address` is a URL or a folder. Raises ConfigError for anything else."""
+        """Open the mirror at `address`, which is a URL or a directory. Raises ConfigError for any other address."""
         self._address = address.rstrip("/") or "/"
         self._remote = "://" in address
         self._store = store
@@ -47,7 +47,7 @@ class ForeignMirror:
             )
 
     def fetch(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored]]:
-        """Fetch the needs in order and compare them with the lock. Raises MachinesError or StateError."""
+        """Fetch the needed artifacts in order, and compare them with the lock file. Raises MachinesError or StateError."""
         return [(artifact, self._one(artifact)) for artifact in self._choose(needs, self.index(), lock)]
 
     def pin(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored | None]]:
@@ -78,7 +78,7 @@ class ForeignMirror:
         return read_manifest_digest(BytesIO(head))
 
     def _choose(self, needs: Sequence[Need], index: Sequence[Entry], lock: Lock) -> list[Artifact]:
-        """Find the needs in the index, and compare them with the lock.
+        """Find the needed artifacts in the index, and compare them with the lock file.
 
         Optional ones without a pin are taken only from a mirror of releases that has them.
         """
@@ -93,7 +93,10 @@ class ForeignMirror:
         return found
 
     def _with_verified_digest(self, image: Artifact, digest: str) -> Artifact:
-        """Fetch the archive, and give the image that digest if the archive has it. The index could claim any."""
+        """Fetch the image's archive, and set `digest` on the image only if the archive matches it.
+
+        The index could claim any digest.
+        """
         blob = self._one(image)
         with self._store.scratch() as folder:
             if not is_archive_of(blob.path, image.ref, digest, folder):
@@ -134,7 +137,7 @@ class ForeignMirror:
         return b"".join(self._chunks(name, limit))
 
     def index(self) -> list[Entry]:
-        """Return what the mirror lists. Raises MachinesError."""
+        """Return the entries of the mirror's index. Raises MachinesError."""
         try:
             return load(self.read(INDEX, 1 << 24).decode())
         except ValueError as error:

@@ -22,7 +22,7 @@ def reports_full_disk(text: str) -> bool:
 
 
 def disk_full(detail: str) -> MachinesError:
-    """The error for a full disk. Go compiles in the temporary folder and keeps its modules in the home directory."""
+    """Build the error for a full disk. Go compiles in the temporary directory, and keeps its modules in the home directory."""
     places = dict.fromkeys(str(path) for path in (cache_dir(), tempfile.gettempdir(), Path.home()))
     return MachinesError(
         "artifacts/disk-full",

@@ -1,4 +1,4 @@
-"""An image as a stack of layers, each written byte for byte the same from the same files."""
+"""Builds a container image as a stack of layers. The same files always produce the same bytes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ Files = Mapping[str, Path | bytes]  # path in the image -> content
 
 @dataclass(frozen=True, kw_only=True)
 class Image:
-    """`settings` is the `config` object of its configuration. `diff_ids` are the digests of the uncompressed layers."""
+    """A container image. `settings` is the `config` object of the image's configuration.
+
+    `diff_ids` are the digests of the uncompressed layers.
+    """
 
     name: str
     architecture: str
@@ -33,7 +36,7 @@ class Image:
     parent: Image | None = None
 
     def extend(self, name: str, *layers: Stored, **settings: Any) -> Image:
-        """An image with more layers. `Env` adds to ours."""
+        """Return a child image with additional layers and settings. `Env` is merged with this image's variables."""
         variables = {line.partition("=")[0]: line for line in (*self.settings.get("Env", ()), *settings.get("Env", ()))}
         return replace(
             self,
@@ -56,19 +59,19 @@ class Image:
 
     @property
     def tag(self) -> str:
-        """Follows from the content, and begins with the parent's: so a tag tells which other images an image needs."""
+        """A tag that is derived from the content and begins with the parent's tag, so it shows which images are needed."""
         return f"{self.parent.tag}-{self.manifest.sha256[:10]}" if self.parent else self.manifest.sha256[:10]
 
     @property
     def lineage(self) -> list[Image]:
-        """Its ancestors and itself, oldest first."""
+        """The image's ancestors and the image itself, oldest first."""
         return [*self.parent.lineage, self] if self.parent else [self]
 
     def reference(self, registry: str) -> str:
         return f"{registry}/{self.name}:{self.tag}"
 
     def write_archive(self, target: Path, registry: str, *, thin: bool = False) -> None:
-        """A thin archive lacks the layers of the parent."""
+        """Write the image as an archive to `target`. A `thin` archive omits the parent's layers."""
         present = len(self.parent.layers) if thin and self.parent else 0
         oci.write_archive(target, self.reference(registry), config=self.config, layers=self.layers, present=present)
 
@@ -82,7 +85,10 @@ def cache_key(*inputs: object) -> str:
 
 
 def cached_layer(store: Store, key: str, write: Callable[[Path], None], *, refresh: bool = False) -> Stored:
-    """The layer that `write` has written for this key, now or earlier. It may use the folder of the path that it gets."""
+    """Return the cached layer for `key`, or call `write` to create the layer.
+
+    `write` may also use the directory of the path that it receives.
+    """
     with store.alone(key):
         if not refresh and (known := store.recall(key)):
             return known
@@ -94,7 +100,7 @@ def cached_layer(store: Store, key: str, write: Callable[[Path], None], *, refre
 
 
 def write_layer(target: Path, files: Files) -> None:
-    """Root owns all and everybody reads. Of a file's mode only the executable bit counts, and no time does."""
+    """Write the files as a layer, owned by root and readable by all. Only the executable bit is kept, and no timestamps."""
     with tarfile.open(target, "w", format=tarfile.PAX_FORMAT) as tar:
         for folder in sorted({str(parent) for name in files for parent in PurePosixPath(name).parents} - {"."}):
             entry = tarfile.TarInfo(folder)
@@ -110,12 +116,15 @@ def write_layer(target: Path, files: Files) -> None:
 
 
 def files_below(folder: Path, place: str, pattern: str = "*") -> dict[str, Path]:
-    """The files of a folder, for that place in an image."""
+    """Map paths below the given directory of an image to the local files in `folder`."""
     return {f"{place}/{path.relative_to(folder).as_posix()}": path for path in folder.rglob(pattern) if path.is_file()}
 
 
 def compile_modules(folder: Path, place: str, python: str, interpreter: str = "") -> None:
-    """Pods cannot write bytecode, and would compile at each start. Only the same Python can do it for them (PEP 552)."""
+    """Compile the Python modules in `folder`, because pods cannot write bytecode and would compile at each start.
+
+    Only the same Python version can compile for the pods (PEP 552).
+    """
     program = sys.executable if python == OWN_PYTHON else interpreter
     if program:
         env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")} | {"PYTHONHASHSEED": "0"}

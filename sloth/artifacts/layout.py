@@ -1,4 +1,4 @@
-"""Paths in a mirror, and the artifacts that a need stands for. Pure functions."""
+"""Pure functions that derive an artifact's version, its path in a mirror and its description from a Need."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Origin = Literal["upstream", "source"]
 
 @dataclass(frozen=True, kw_only=True)
 class Variant:
-    """A need for one origin, with placeholders filled in."""
+    """A needed artifact for one origin (upstream or source) and architecture, with its placeholders filled in."""
 
     need: Need
     origin: Origin
@@ -47,7 +47,7 @@ class Variant:
         return text
 
     def artifact(self, *, sha256: str, size: int, recipe: str = "") -> Artifact:
-        """The artifact for known content. `size` in bytes."""
+        """Return the Artifact for content with a known digest. `size` is in bytes."""
         need = self.need
         is_released_binary = need.kind == "binary" and self.origin == "upstream"
         return Artifact(

@@ -25,7 +25,10 @@ def quiet(event: Event) -> None:
 def install_program(
     need: Need, target: Path, emit: Emit = quiet, *, sources: Path = Path(), mirror: str = "", authorities: str = ""
 ) -> Path:
-    """Make `target` that program, unless it exists. `sources` has the Go module of `need.source`. Raises MachinesError."""
+    """Install the program at `target`, unless that file exists. `sources` holds the Go module of `need.source`.
+
+    Raises MachinesError.
+    """
     if target.is_file():
         return target
     binary = fetch_program(need, emit, sources=sources, mirror=mirror, authorities=authorities)
@@ -50,7 +53,10 @@ def fetch_program(
     directory: Path | None = None,
     authorities: str = "",
 ) -> Path:
-    """The verified file in the mirror `directory`. Without a Go module here, it comes from its release or a mirror."""
+    """Fetch and verify the program, and return its path in the mirror `directory`.
+
+    A program without a Go module comes from its release or from a mirror.
+    """
     mirror, directory = mirror or os.environ.get(MIRROR, ""), directory or cache_dir() / "engine" / "mirror"
     artifacts = ensure(
         [need],

@@ -1,4 +1,4 @@
-"""`sloth.lock` pins the artifacts of nodes. A different digest is refused, whatever the source."""
+"""Reads and writes `sloth.lock`, which pins the nodes' artifacts. A different digest is refused, whatever the source."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _PLUGIN = "pulumi-resource-"  # how the engine's plugins are called: they are fo
 
 @dataclass(frozen=True)
 class Lock:
-    """The pins of one file. Without a path, nothing is pinned or written."""
+    """The pins of one lock file. Without a path, nothing is pinned or written."""
 
     path: Path | None
     entries: tuple[Entry, ...] = ()
@@ -51,7 +51,7 @@ class Lock:
         return next((each for each in self.entries if (each.name, each.kind, each.file) == wanted), None)
 
     def architectures(self) -> list[str]:
-        """Those for which artifacts of nodes are pinned."""
+        """List the architectures for which node artifacts are pinned."""
         files = [each.file for each in self.entries if not _is_plugin(each)]
         return [arch for arch in ARCHITECTURES if any(f"/linux-{arch}/" in file for file in files)]
 
@@ -63,26 +63,29 @@ class Lock:
         return artifact
 
     def as_pinned(self, artifact: Artifact) -> Artifact:
-        """Return the artifact as this lock pins it. A pin by manifest stays one, because the stamps of nodes contain it."""
+        """Return the artifact as this lock file pins it.
+
+        A pin by manifest digest keeps that form, because the stamps of nodes contain the pin.
+        """
         for pin in self.entries:
             if pin.file == artifact.file and is_pinned_by_manifest(pin) and pin.digest == artifact.digest:
                 return replace(artifact, sha256=pin.sha256, size=pin.size)
         return artifact
 
     def outdated(self, built: Artifact) -> bool:
-        """Whether the pin is from a build with another recipe, or of another revision of a file, whose bytes must differ."""
+        """Return whether the pin comes from another build recipe or file revision, so that the bytes must differ."""
         pins = [pin for pin in self.entries if (pin.name, pin.kind, pin.file) == (built.name, built.kind, built.file)]
         if built.kind == "file":
             return bool(built.recipe) and any(pin.recipe != built.recipe for pin in pins)
         return any(pin.origin == built.origin == "source" and pin.recipe != built.recipe for pin in pins)
 
     def without(self, variants: Iterable[Variant]) -> Lock:
-        """The lock as if these variants had no pin."""
+        """Return a copy of the lock without the pins of these variants."""
         dropped = [self.pin(variant) for variant in variants]
         return replace(self, entries=tuple(each for each in self.entries if each not in dropped))
 
     def write(self, artifacts: Sequence[Artifact], beside: Iterable[Variant] = ()) -> None:
-        """Pin exactly these artifacts, and keep the pins of the variants `beside` (those of another version).
+        """Pin exactly these artifacts, and keep the pins of the variants in `beside`, which belong to another version.
 
         Pins of the engine's plugins always stay. An unchanged file is not written.
         """
@@ -101,12 +104,12 @@ class Lock:
         self._write([*self.entries, pin], self.images)
 
     def add_missing(self, pins: Iterable[Entry]) -> None:
-        """Add the pins of those files that have none."""
+        """Add the pins whose files are not pinned yet."""
         files = {each.file for each in self.entries}
         self._write([*self.entries, *(pin for pin in pins if pin.file not in files)], self.images)
 
     def pin_images(self, cloud: str, found: Mapping[str, str], withdrawn: Collection[str] = ()) -> None:
-        """Pin images (name -> id) of a cloud that have no pin yet, or one of the `withdrawn` ids."""
+        """Pin the cloud's images in `found` (name -> id) that have no pin yet, or whose pinned id is in `withdrawn`."""
         valid = {name: ident for name, ident in self.images.get(cloud, {}).items() if ident not in withdrawn}
         pins = {**found, **valid}
         if found:
@@ -148,7 +151,7 @@ class Lock:
             )
 
     def pin_source(self, source: str, sha256: str) -> None:
-        """Pins of earlier versions are kept for rollbacks."""
+        """Pin the digest of a chart, repository or OCI artifact. Pins of earlier versions are kept for rollbacks."""
         self._write(self.entries, self.images, {**self.more, _SOURCES: {**self.more.get(_SOURCES, {}), source: sha256}})
 
     def cluster(self, name: str) -> Mapping[str, Any]:
@@ -156,7 +159,7 @@ class Lock:
         return dict(self.more.get(_CLUSTERS, {}).get(name, {}))
 
     def pin_cluster(self, name: str, pin: Mapping[str, Any]) -> None:
-        """Replace one cluster's pin. An empty one removes it."""
+        """Replace one cluster's pinned control plane. An empty `pin` removes the cluster's entry."""
         pins = {other: each for other, each in {**self.more.get(_CLUSTERS, {}), name: pin}.items() if each}
         more = {key: value for key, value in {**self.more, _CLUSTERS: pins}.items() if pins or key != _CLUSTERS}
         self._write(self.entries, self.images, more)
@@ -208,7 +211,7 @@ def _from(origin: str, recipe: str) -> str:
 
 
 def read_lock(path: Path | None) -> Lock:
-    """Read the lock; return an empty one if the file does not exist. Raises StateError for a damaged or newer one."""
+    """Read the lock file; return an empty Lock if it does not exist. Raises StateError if the file is damaged or too new."""
     if path is None or not exists(path):
         return Lock(path)
     try:
@@ -257,7 +260,7 @@ def _is_server(way: object) -> bool:
 
 
 def pinned_origin(lock: Lock, variants: Iterable[Variant]) -> str:
-    """Origin of these pins, or "" if none of them is pinned."""
+    """Return the origin with which these variants are pinned, or "" if none of them is pinned."""
     found = {pin.origin for variant in variants if (pin := lock.pin(variant))}
     return sorted(found)[0] if found else ""
 

@@ -1,4 +1,7 @@
-"""A mirror's folder: `NAME/VERSION/linux-ARCH/FILE` and `index.json`. Files are hard links into the store if possible."""
+"""Manages a mirror's directory: `NAME/VERSION/linux-ARCH/FILE` and `index.json`.
+
+Files are hard links into the store if possible.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +23,13 @@ INDEX = "index.json"
 
 
 class Mirror:
-    """The mirror in one folder."""
+    """A mirror in a local directory."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
 
     def entries(self) -> list[Entry]:
-        """Entries of its index; empty if there is none. Raises MachinesError for a damaged one."""
+        """Return the entries of the index, or none if there is no index. Raises MachinesError if the index is damaged."""
         path = self.root / INDEX
         try:
             return load(path.read_text(encoding="utf-8"))
@@ -41,7 +44,7 @@ class Mirror:
             ) from None
 
     def publish(self, found: Sequence[tuple[Artifact, Stored]]) -> None:
-        """Add these files, then list them. Other entries stay."""
+        """Add these files to the mirror, and then to its index. Other entries are kept."""
         self.root.mkdir(parents=True, exist_ok=True)
         with self._alone():
             known = {each.file: each for each in self.entries()}
@@ -76,6 +79,9 @@ class Mirror:
 
 
 def _shape(path: Path) -> tuple[int, int]:
-    """Equal for a file and its copy: the store gives all its blobs a fixed time, which a write changes."""
+    """Return the size and modification time, which are equal for a file and its copy.
+
+    The store gives all its blobs a fixed time, which a write changes.
+    """
     status = path.stat()
     return status.st_size, status.st_mtime_ns

@@ -1,4 +1,4 @@
-"""Asks a project for the newest patch of a minor, and gives up quickly."""
+"""Asks a project's servers for the newest patch release of a minor version, with a short timeout."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _answers: dict[str, tuple[float, str]] = {}  # URL -> time and body
 
 
 def may_ask_servers() -> bool:
-    """Whether the user allows questions about newer releases."""
+    """Return whether the user allows checks for newer releases."""
     return os.environ.get("SLOTH_VERSION_CHECK", "").lower() not in ("off", "0", "false", "no")
 
 
 def ask_newest(url: str, minor: str, authorities: str = "") -> str:
-    """Return what the server calls the newest release of that minor, unchecked; "" without an answer.
+    """Return the newest release of `minor` as the server reports it, without validation, or "" if there is no response.
 
     dl.k8s.io answers with the bare version. Rancher's channel server lists the channels `v1.36` and so on, as JSON.
     """

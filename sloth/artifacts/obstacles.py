@@ -1,4 +1,4 @@
-"""Failures of a request that the user can remove, and that neither another attempt nor a build from source should hide."""
+"""Explains certificate and proxy errors that the user can fix. Neither a retry nor a build from source should hide them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TRUST = "add your network's CA to spec.network.certificateAuthorities, or to th
 
 
 def is_obstacle(error: BaseException) -> bool:
-    """Whether this is an error of `explain_obstacle`. Its hint must reach the user."""
+    """Return whether the error reports an untrusted certificate or a required proxy login. Its hint must reach the user."""
     return isinstance(error, MachinesError) and error.code in _CODES
 
 

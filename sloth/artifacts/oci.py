@@ -1,4 +1,4 @@
-"""Image archives, written byte for byte the same from the same inputs.
+"""Writes reproducible image archives: the same inputs always produce the same bytes.
 
 The archive is an OCI image layout (github.com/opencontainers/image-spec, image-layout.md) with a Docker `manifest.json`
 beside it, so that both `ctr images import` and `docker load` take it. Layers are not compressed: nodes import them faster,
@@ -141,13 +141,16 @@ def write_archive(
 
 
 def manifest_digest(archive: Path) -> str:
-    """The digest by which registries and containerd know the image in such an archive; "" if it is not one."""
+    """Return the digest by which registries and containerd know the archive's image, or "" if the file is no image archive."""
     with archive.open("rb") as stream:
         return read_manifest_digest(stream)
 
 
 def read_manifest_digest(archive: IO[bytes]) -> str:
-    """Like `manifest_digest`. Of an archive from `write_archive`, the first kilobytes are enough."""
+    """Return the manifest digest from an archive's stream, or "" if it has none.
+
+    For an archive from `write_archive`, the first kilobytes are enough.
+    """
     try:
         with tarfile.open(fileobj=archive, mode="r:") as tar:
             stream = next((tar.extractfile(entry) for entry in tar if entry.name == "index.json"), None)
@@ -216,7 +219,7 @@ def _add(tar: tarfile.TarFile, name: str, blob: Blob) -> None:
 
 
 def compact(value: Any) -> bytes:
-    """JSON without spaces, keys sorted: the same value gives the same bytes."""
+    """Encode a value as JSON without spaces and with sorted keys, so that the same value gives the same bytes."""
     return json.dumps(value, separators=(",", ":"), sort_keys=True).encode()
 
 

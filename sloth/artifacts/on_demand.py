@@ -1,4 +1,4 @@
-"""Gets pinned programs and images onto this machine at the moment when a node needs them uploaded."""
+"""Downloads pinned programs and images to this machine only when a node needs them uploaded."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Describes pinned artifacts that this computer may lack, so that a colleague's plan compares nodes with the right ones."""
+"""Describes pinned artifacts that this computer may lack, so that a colleague's plan compares nodes with the right artifacts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from sloth.model.artifact import Artifact, Need
 def find_pinned(
     needs: Sequence[Need], *, lock_path: Path | None, arch: str, mirror: str, authorities: str, emit: Emit, **where: Any
 ) -> list[Artifact]:
-    """Return the artifacts of the pinned needs, without building any or changing the lock. `where` is as for `find_complete`."""
+    """Return the pinned artifacts among `needs`, without building any or changing the lock file.
+
+    `where` holds `cache`, `source_dirs` and the other arguments of the search for local artifacts.
+    """
     lock = read_lock(lock_path)
     found: list[Artifact] = []
     to_download = []

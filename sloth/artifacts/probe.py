@@ -1,4 +1,4 @@
-"""Tells a machine that cannot connect to any release server, and so may build from source, from all others."""
+"""Detects whether this machine cannot connect to any release server, in which case it may build from source."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _NO_TUNNEL = (HTTPStatus.FORBIDDEN, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_U
 
 
 def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str]:
-    """Return `HOST: PROBLEM` for each server if none can be connected, and nothing as soon as one works.
+    """Return `HOST: PROBLEM` for each server if all are unreachable, or an empty list as soon as one server works.
 
     Raises MachinesError if none works although something answers: a build would hide that, and its result stays pinned.
     """
@@ -54,13 +54,13 @@ def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str
 
 
 def can_connect(url: str, how: Http) -> bool:
-    """Whether anything answers at that address, be it with an error."""
+    """Return whether anything responds at `url`, even with an error."""
     failure = _ask(url, replace(how, timeout=TIMEOUT))
     return failure is None or not _is_unconnected(failure)
 
 
 def _ask(url: str, how: Http) -> Exception | None:
-    """Return why the server does not work; None if it does."""
+    """Send a HEAD request, and return the error that shows why the server does not work, or None if the server works."""
     try:
         with how.open(url, {}, method="HEAD"):
             return None

@@ -1,4 +1,4 @@
-"""Where a registry is asked, and as whom: mirrors, logins and tokens.
+"""Chooses the endpoints of a container registry and authenticates with them: mirrors, logins and tokens.
 
 Sources: distribution/distribution, docs/content/spec/auth (token.md, oauth.md); containerd, docs/hosts.md (mirrors).
 """
@@ -40,7 +40,7 @@ class Endpoint:
 
 
 def own_endpoint(registry: str, http: Http) -> Endpoint:
-    """The registry's own server: https, unless `http` allows nothing else."""
+    """Return the endpoint of the registry's own server. It uses https, unless `http` allows only plain HTTP."""
     host = "registry-1.docker.io" if registry == HUB else registry
     return Endpoint(root=f"{'https' if 'https' in http.schemes else 'http'}://{host}/v2", http=http)
 
@@ -57,18 +57,21 @@ class Registries:
     _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 
     def mirrors_of(self, registry: str, http: Http) -> list[Endpoint]:
-        """Its mirrors in order, without those that could not be reached in this run."""
+        """Return the registry's mirrors in order, without the mirrors that could not be reached in this run."""
         found = [_mirror(address, registry, http) for address in self.mirrors.get(registry, ())]
         return [each for each in found if each.root not in self._down]
 
     def report_failure(self, mirror: Endpoint, ref: str, error: Refused | MachinesError) -> None:
-        """Say why a mirror is passed over. One that only nodes can reach must not delay every image."""
+        """Report why a mirror is skipped, and remember an unreachable mirror.
+
+        A mirror that only nodes can reach must not delay every image.
+        """
         if is_obstacle(error) or (isinstance(error, MachinesError) and error.code == "artifacts/unreachable"):
             self._down.add(mirror.root)
         self.note(f"the registry mirror {mirror.name} did not deliver {ref}: {error}")
 
     def authorize(self, endpoint: Endpoint, refused: Refused) -> dict[str, str]:
-        """The header that answers the challenge of a 401. Raises Refused or MachinesError."""
+        """Return the Authorization header for the challenge of a 401 response. Raises Refused or MachinesError."""
         challenge = refused.header("WWW-Authenticate")
         scheme, fields = challenge.partition(" ")[0].lower(), dict(_CHALLENGE.findall(challenge))
         # After a redirect the challenge is another server's, which must not say where this login goes.
@@ -107,7 +110,7 @@ class Registries:
 
 
 def _mirror(address: str, registry: str, http: Http) -> Endpoint:
-    """As on nodes, an address with a path is the root of the API."""
+    """Return the endpoint of a registry mirror. As on nodes, an address with a path is the root of the API."""
     parts = urlsplit(address.rstrip("/"))
     brief = replace(http, schemes=http.schemes | {parts.scheme}, attempts=min(http.attempts, 2))
     return Endpoint(root=f"{parts.scheme}://{parts.netloc}{parts.path or '/v2'}", http=brief, namespace=registry)

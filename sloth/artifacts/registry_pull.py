@@ -60,7 +60,7 @@ def pull(
     digest: str = "",
     registries: Registries | None = None,
 ) -> None:
-    """Write the image as an archive to `target` and verify every digest. Raises Refused or MachinesError.
+    """Pull the image into the archive `target`, and verify every digest. Raises Refused or MachinesError.
 
     With the `digest` of its manifest, the tag is only its name. The registry's mirrors are tried first.
     `progress` counts the bytes of the whole image.
@@ -77,7 +77,7 @@ def resolve_image(ref: str, *, http: Http, arch: str, registries: Registries | N
 
 
 def _from_first(ref: str, http: Http, registries: Registries | None, work: Callable[[_Pull], T]) -> T:
-    """Do the work with the first of the registry's mirrors that can, else with the registry."""
+    """Call `work` with each of the registry's mirrors until a call succeeds, and otherwise with the registry itself."""
     registries, host = registries or Registries(), parse(ref).host
     for mirror in registries.mirrors_of(host, http):
         try:
@@ -93,7 +93,7 @@ def pull_folder(ref: str, target: Path, *, http: Http, registries: Registries | 
 
 
 def unpack_archive(archive: Path, target: Path, ref: str) -> None:
-    """Nothing outside of the folder, no devices. Raises MachinesError."""
+    """Extract a tar archive into `target`, without devices or paths outside that directory. Raises MachinesError."""
     try:
         with tarfile.open(archive) as files:
             extract(files, target)
@@ -107,7 +107,10 @@ def pull_layer(ref: str, media_type: str, target: Path, *, http: Http, registrie
 
 
 def tags(repository: str, *, http: Http) -> list[str]:
-    """All tags of `HOST/NAME`. Raises Refused, MachinesError, or ValueError for a list that does not end in that registry."""
+    """Return all tags of `HOST/NAME`. Raises Refused or MachinesError.
+
+    Raises ValueError if the list's pages do not end, or lead to another registry.
+    """
     return _direct(f"{repository}:latest", http).tags()
 
 
@@ -238,7 +241,7 @@ class _Pull:
         return f"{self.endpoint.root}/{parse(self.ref).repository}/{kind}/{reference}{query}"
 
     def _get(self, request: Callable[[Mapping[str, str]], Any]) -> Any:
-        """Send a request; if the registry asks who this is, answer and retry once."""
+        """Send a request. If the registry responds with 401, authenticate and retry once."""
         try:
             return request(self.token)
         except Refused as error:

@@ -22,13 +22,13 @@ FAILURES = (Refused, OSError)
 
 
 def http_for(host: str, *, plain: bool = False) -> Http:
-    """As for Docker, a registry on this machine needs no TLS."""
+    """Return the HTTP settings for a registry. As in Docker, a registry on this machine needs no TLS."""
     return Http(schemes=frozenset({"http"})) if plain or is_loopback(re.sub(r":\d+\Z", "", host).strip("[]")) else Http()
 
 
 @dataclass
 class Pusher:
-    """Sends each blob once: a repository gets those of an earlier one by a mount."""
+    """Pushes images, and uploads each blob only once: a later repository mounts the blobs from an earlier repository."""
 
     http: Http
     registries: Registries
@@ -36,7 +36,7 @@ class Pusher:
     _token: dict[str, str] = field(default_factory=dict, repr=False)
 
     def push(self, ref: str, manifest: Blob, blobs: Sequence[Blob]) -> int:
-        """Return the bytes that were sent; 0 if the registry has the image. Raises FAILURES or MachinesError."""
+        """Push the image, and return the bytes sent: 0 if the registry has the image. Raises FAILURES or MachinesError."""
         name = parse(ref)
         root = f"{own_endpoint(name.host, self.http).root}/{name.repository}"
         sent = 0
@@ -72,7 +72,7 @@ class Pusher:
     def _send(
         self, host: str, method: str, url: str, headers: Mapping[str, str], body: bytes | None
     ) -> tuple[int, Mapping[str, str]]:
-        """If the registry asks who this is, answer and retry once. Another server, which takes uploads, gets no token."""
+        """Send a request. After a 401, authenticate and retry once. Another server that receives uploads gets no token."""
         endpoint = own_endpoint(host, self.http)
         own = urlsplit(url).netloc == urlsplit(endpoint.root).netloc
 

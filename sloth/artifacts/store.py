@@ -1,4 +1,4 @@
-"""A content-addressed store: what is in it has the SHA-256 that it is named after.
+"""A content-addressed store, in which each blob is named after its SHA-256.
 
     blobs/AB/ABCD…   content, made by rename, never changed; its time is set to a fixed one after its digest was taken,
                      so that a blob written to in place (through a hard link, say) is noticed without reading it
@@ -41,7 +41,7 @@ class Stored:
 
 
 class Store:
-    """A store in one folder."""
+    """A content-addressed store in one directory."""
 
     def __init__(self, root: Path) -> None:
         self._root = private(root)
@@ -120,12 +120,12 @@ class Store:
         return path.read_text() if path.exists() else ""
 
     def alone(self, name: str, waiting: Callable[[], None] = lambda: None) -> AbstractContextManager[None]:
-        """Hold a named lock. Others call `waiting`, then wait until the block ends."""
+        """Hold a named lock during a `with` block. If the lock is taken, call `waiting`, and then wait for the lock."""
         return hold_flock(self._root / "locks" / name, waiting)
 
     @contextmanager
     def scratch(self) -> Iterator[Path]:
-        """A private folder on the store's file system, deleted afterwards. Also deletes those of killed processes."""
+        """Yield a private temporary directory on the store's file system. Also deletes those left by killed processes."""
         with self.alone("tmp"):
             self._sweep()
             folder = Path(tempfile.mkdtemp(dir=self._root / "tmp"))
@@ -138,7 +138,7 @@ class Store:
             owner.close()
 
     def _sweep(self) -> None:
-        """Delete folders whose owner has ended: a process's locks end with it."""
+        """Delete the temporary directories of processes that have ended, whose locks are therefore released."""
         for folder in (self._root / "tmp").iterdir():
             try:
                 with (folder / ".owner").open("w") as owner:
@@ -156,7 +156,7 @@ def image_key(ref: str, digest: str) -> str:
 
 
 def listed_key(sha256: str) -> str:
-    """Return the key of the note that a mirror lists this content."""
+    """Return the key of the note which records that a mirror's index lists this content."""
     return f"listed-{sha256}"
 
 

@@ -1,4 +1,4 @@
-"""Artifacts from the projects' release servers, compared with their published checksums."""
+"""Downloads artifacts from the projects' release servers, and verifies them against their published checksums."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _CHUNK = 1 << 20  # bytes
 
 
 class Upstream:
-    """Downloads needs into a store."""
+    """Downloads artifacts from their upstream servers into a store."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class Upstream:
         lock: Lock | None = None,
         update: Collection[str] = (),
     ) -> None:
-        """Images are pulled by their digests in `lock`. The tags of those named in `update` are looked up again."""
+        """Create a downloader. Images are pulled by their digests in `lock`, but tags are resolved again for `update`."""
         self._store = store
         self._emit = emit
         self._http = http or Http()
@@ -60,7 +60,7 @@ class Upstream:
         self._archives: dict[str, Stored] = {}  # by URL
 
     def fetch(self, needs: Sequence[Need]) -> list[tuple[Artifact, Stored]]:
-        """Return all needs in order; downloads several at once. Raises MachinesError for the first failure."""
+        """Download the artifacts in parallel, and return them in order. Raises MachinesError for the first failure."""
         with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="fetch") as pool:
             return list(pool.map(self._one, needs))
 
@@ -124,7 +124,10 @@ class Upstream:
         return None
 
     def outage(self, needs: Sequence[Need]) -> list[str]:
-        """What is wrong with each server of these programs and images if none can be connected. Raises as `outage` does."""
+        """List the problem of each server of these programs and images, if all servers are unreachable.
+
+        Raises MachinesError if no server works although something responds.
+        """
         return outage([_server(self._variant(need), self._http) for need in needs if need.kind != "file"], self._http)
 
     def _variant(self, need: Need) -> Variant:
@@ -227,7 +230,7 @@ def is_not_found(error: MachinesError) -> bool:
 
 
 def published(text: str, url: str, *, sha1: bool = False) -> str:
-    """The published SHA-256 of the file at `url`. Raises MachinesError.
+    """Return the SHA-256 that the checksum file `text` lists for the file at `url`. Raises MachinesError.
 
     With `sha1`, a SHA-1 is accepted if there is no SHA-256.
     """
@@ -253,7 +256,7 @@ def _digest(text: str, name: str, kind: re.Pattern[str]) -> str:
 
 
 def _with_sha1(chunks: Iterable[bytes], expect: str, url: str) -> Iterator[bytes]:
-    """Pass the chunks on. Raises MachinesError at the end if their SHA-1 differs."""
+    """Yield the chunks unchanged. Raises MachinesError at the end if their SHA-1 differs from `expect`."""
     digest = hashlib.sha1(usedforsecurity=False)
     for chunk in chunks:
         digest.update(chunk)
@@ -297,7 +300,7 @@ def _registry_hint(ref: str) -> str:
 
 
 def _server(variant: Variant, http: Http) -> str:
-    """A URL of the need's server that always exists."""
+    """Return a URL that always exists on the artifact's server."""
     if variant.need.kind == "image":
         return f"{own_endpoint(parse(variant.ref).host, http).root}/"
     return variant.fill(variant.need.checksum_url)

@@ -1,4 +1,4 @@
-"""Finds the wheels of pinned libraries for a node, where pip would look. Packaged installations of sloth have no pip."""
+"""Finds the wheels of pinned libraries for a node in pip's configured sources. Packaged installations of sloth have no pip."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def read_pip_settings() -> dict[str, str]:
 
 
 class WheelFinder:
-    """The hashes decide, whichever place has a file. Methods raise MachinesError."""
+    """Finds and downloads wheels. A file from any source is accepted if its hash is pinned. Methods raise MachinesError."""
 
     def __init__(self, store: Store, settings: Mapping[str, str], authorities: str = "") -> None:
         self._store = store
@@ -100,11 +100,11 @@ class WheelFinder:
         self._http = Http(schemes=frozenset({"http", "https"}), context=tls_context(authorities.strip()))
 
     def is_public(self, wheel: Wheel) -> bool:
-        """Return whether a node could download it without this computer's settings."""
+        """Return whether a node could download the wheel without this computer's pip settings."""
         return self._indexes == [PUBLIC_INDEX] and not self._logins and wheel.url.startswith("https://")
 
     def find(self, pin: Pin, architecture: str, python: int) -> Wheel:
-        """Find the wheel for such a node. One that is in the cache needs no network."""
+        """Find the pin's wheel for this architecture and Python version. A cached wheel needs no network access."""
         key = "wheel-" + hashlib.sha256(repr((pin, architecture, python)).encode()).hexdigest()
         if (noted := self._store.note(key)) and self._store.get((known := Wheel(**json.loads(noted))).sha256):
             return known

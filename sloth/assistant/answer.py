@@ -1,4 +1,4 @@
-"""What a question gives, for the terminal, the API, the page and a model alike."""
+"""Defines the assistant's answer to a question, which the terminal, the API, the web page and a model all use."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from sloth.fleet.plans.plan import Plan
 
 @dataclass(frozen=True, kw_only=True)
 class Answer:
-    """`text` is plain, without markup. `data` is the same for programs, in the shape that `kind` names."""
+    """An answer to a question. `text` is plain text.
+
+    `data` has the same content for programs, in the format that `kind` names.
+    """
 
     kind: str
     text: str
@@ -18,5 +21,5 @@ class Answer:
     plans: tuple[Plan, ...] = ()
 
     def with_evidence(self) -> Answer:
-        """Return a diagnosis with its long text, and any other answer as it is."""
+        """Return the answer with its detailed text if it is a diagnosis, and otherwise unchanged."""
         return replace(self, text=self.data.get("details", self.text)) if self.kind in ("diagnosis", "health") else self

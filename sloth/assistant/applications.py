@@ -1,4 +1,4 @@
-"""Reads the applications, and writes what their verdicts say about a topic. Nothing is judged here."""
+"""Lists the applications, and describes a topic from their health verdicts. This module evaluates nothing itself."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _COMMANDS = {
 
 
 async def list_applications(scope: Scope) -> list[Verdict]:
-    """List the applications that the user may see, with their parts and deploys, but not yet judged. Raises SlothError."""
+    """List the applications that the user may see, with their processes and deploys, but no health verdict. Raises SlothError."""
     place = await choose_namespace(scope.client, scope.namespace)
 
     async def read(kind: str, namespace: str = place, labels: str = LABEL) -> list[Object]:

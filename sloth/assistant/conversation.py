@@ -1,4 +1,4 @@
-"""One turn of a conversation: intents answer what they understand, and the model, if there is one, the rest."""
+"""Answers one question of a conversation: with a built-in intent if one matches, and otherwise with the model, if any."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Memory:
 
 
 async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> AsyncGenerator[str | ToolUse | Answer, None]:
-    """Yield a model's text and tool calls as they come, and last the answer. Changes only `memory`. Raises SlothError."""
+    """Yield the model's text and tool calls as they arrive, and finally the answer. Changes only `memory`. Raises SlothError."""
     if len(text) > LONGEST:
         raise UsageError("assistant/not-understood", f"a question has at most {LONGEST} characters", hint="sloth ask help")
     failure = None
@@ -86,7 +86,10 @@ async def _guess(scope: Scope, text: str, request: Request, memory: Memory) -> A
 
 
 async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure: UsageError | None) -> Answer:
-    """Diagnose a complaint, and refuse all else with its readings. `failure` is about a word that was taken for a name."""
+    """Diagnose a complaint that no rule matches. Reject any other sentence, and list its possible interpretations.
+
+    `failure` is the error about a word that was mistaken for a name.
+    """
     if failure and failure.detail:
         raise failure
     try:
@@ -109,7 +112,7 @@ async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure:
 
 
 def _offer_pull_requests(answer: Answer) -> Answer:
-    """A push is an action too, so it is left to the person."""
+    """Append the command that opens a pull request for each plan. A push is an action too, so it is left to the user."""
     lines = [f"To open the pull request: sloth propose {plan.digest[:SHORT]} --pr" for plan in answer.plans]
     return replace(answer, text="\n".join(filter(None, (answer.text, *lines))))
 

@@ -1,4 +1,4 @@
-"""The list of `sloth status --drift` as an answer."""
+"""Returns the result of `sloth status --drift` as an answer of the assistant."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _SHOWN = 50
 
 
 async def find_drift(scope: Scope) -> Answer:
-    """How machines, nodes, addons and manifests differ from the spec and from Git. Raises SlothError, ManyErrors."""
+    """Report how machines, nodes, addons and manifests differ from the spec and from Git. Raises SlothError or ManyErrors."""
     from sloth.operations.health.drift_action import show_drift
 
     if not scope.reaches_nodes:

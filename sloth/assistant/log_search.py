@@ -26,7 +26,10 @@ _LEAD = 100  # lines: a private key is recognized by its first one
 
 @dataclass(frozen=True, kw_only=True)
 class LogSearch:
-    """`since` and `until` are seconds before now. `pattern` has plain texts, separated by `|`; a line needs one of them."""
+    """The options of a log search. `since` and `until` are seconds before now.
+
+    `pattern` has plain texts separated by `|`, and a line must contain one of them.
+    """
 
     container: str = ""
     previous: bool = False
@@ -47,7 +50,7 @@ class LogSearch:
 
 
 def read_age(text: str) -> float | None:
-    """Read `10m` or a time as seconds before now; None for no text. Raises UsageError."""
+    """Parse a duration such as `10m`, or a timestamp, as seconds before now. Return None for empty text. Raises UsageError."""
     if not text:
         return None
     if text[-1].isalpha():  # a bare number could also be a date
@@ -97,7 +100,7 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
 
 
 async def _read_last(stream: AsyncIterator[LogLine], count: int, until: float | None) -> str:
-    """With `until`, the lines begin with their times: the API has no such option."""
+    """Return the last `count` lines. With `until`, the lines must begin with timestamps, as the API has no such option."""
     now, size = datetime.now(UTC), 0
     kept: deque[str] = deque()
     async for line in stream:

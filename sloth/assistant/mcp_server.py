@@ -1,4 +1,4 @@
-"""The tools over the Model Context Protocol."""
+"""Serves the assistant's tools over the Model Context Protocol."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ OpenScope = Callable[[], AbstractAsyncContextManager[Scope]]
 
 
 def build_server(open_scope: OpenScope) -> Server[Any]:
-    """The cluster is opened for each call: a server runs for days, while credentials and settings change."""
+    """Build the MCP server. Each call reopens the cluster, since a server runs for days while credentials and settings change."""
 
     async def list_tools(context: object, params: object) -> types.ListToolsResult:
         hints = types.ToolAnnotations(read_only_hint=True, destructive_hint=False, open_world_hint=False)
@@ -47,7 +47,7 @@ def build_server(open_scope: OpenScope) -> Server[Any]:
 
 
 async def serve_stdio(open_scope: OpenScope) -> None:
-    """Until the input ends."""
+    """Serve MCP on standard input and output until the input ends."""
     server = build_server(open_scope)
     async with stdio_server() as (reading, writing):
         await server.run(reading, writing, server.create_initialization_options())

@@ -1,4 +1,4 @@
-"""From the words of a question to one object: `web`, `shop/web`, `deploy/web`, `the web service in shop`, `wbe`."""
+"""Resolves the words of a question to one object, such as `web`, `shop/web`, `deploy/web`, `the web service in shop` or `wbe`."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _NEAR, _CLEARLY_NEARER, _MOST_LISTED, _LONGEST = 0.75, 0.08, 8, 600
 
 @dataclass(frozen=True)
 class Target:
-    """`kind` as in `deployments.apps`. `note` says what was guessed: whoever answers shows it."""
+    """A reference to one object, with a `kind` such as `deployments.apps`. `note` says what was guessed; the caller shows it."""
 
     kind: str
     namespace: str
@@ -57,7 +57,7 @@ class _Wanted:
 
 
 async def find_target(scope: Scope, words: str, kinds: Collection[str] = (), *, guess_namespace: bool = True) -> Target:
-    """The object that is meant, among `kinds` or the usual ones; a kind in the words goes first. Raises SlothError.
+    """Find the object that `words` name, among `kinds` or the default kinds. A kind in `words` wins. Raises SlothError.
 
     A namespace in the words binds. `guess_namespace`: one that does not exist may be a typo.
     """
@@ -76,7 +76,7 @@ async def find_target(scope: Scope, words: str, kinds: Collection[str] = (), *, 
 
 
 async def find_ingress(scope: Scope, words: str) -> Target | None:
-    """Find the Ingress that has the host or URL in the words. A namespace in the words binds. Raises SlothError."""
+    """Find the Ingress for the host or URL in `words`. A namespace in `words` limits the search. Raises SlothError."""
     wanted = await _parse(scope, _URL.sub(r"\1", words[:_LONGEST]))
     kind = "ingresses.networking.k8s.io"
     if "." not in wanted.name or (wanted.kind and wanted.kind.full_name != kind):
@@ -90,7 +90,7 @@ async def find_ingress(scope: Scope, words: str) -> Target | None:
 
 
 async def may_exist(scope: Scope, namespace: str) -> bool:
-    """False only if the namespace is known not to exist. Raises SlothError."""
+    """Return False only if the namespace is known not to exist. Raises SlothError."""
     try:
         await scope.client.get("namespaces", namespace)
     except ApiError as error:
@@ -99,26 +99,29 @@ async def may_exist(scope: Scope, namespace: str) -> bool:
 
 
 async def is_named_kind(scope: Scope, words: str, target: Target) -> bool:
-    """False if the words name another kind than the target's. Raises SlothError."""
+    """Return False if `words` name a kind other than the kind of `target`. Raises SlothError."""
     kind = (await _parse(scope, words[:_LONGEST])).kind
     return kind is None or kind.full_name == target.kind
 
 
 @lru_cache(maxsize=512)
 def find_builtin(kind: str) -> Resource | None:
-    """A kind that comes with Kubernetes, without asking the server."""
+    """Look up a built-in Kubernetes kind without asking the API server."""
     return match(served(), kind)
 
 
 def find_nearest(name: str, known: Collection[str]) -> str:
-    """The one name that is probably meant; empty if none or several are."""
+    """Return the name in `known` that `name` probably means, or an empty string if no name or several names are close."""
     ranked = sorted(((_rate(name, each), each) for each in set(known) if each != name), reverse=True)
     clear = len(ranked) == 1 or (ranked and ranked[0][0] - ranked[1][0] >= _CLEARLY_NEARER)
     return ranked[0][1] if clear and ranked[0][0] >= _NEAR else ""
 
 
 def _rate(typed: str, name: str) -> float:
-    """From 0 to 1. Swapped letters and a whole part of a name count as near, also in short names."""
+    """Score the similarity of two names from 0 to 1.
+
+    Swapped letters or a whole part of a name score high, even in short names.
+    """
     typed, name = typed.lower().replace("_", "-"), name.lower().replace("_", "-")
     if typed == name:
         return 1
@@ -158,7 +161,7 @@ async def _parse(scope: Scope, words: str) -> _Wanted:
 
 
 async def _find_kind(scope: Scope, word: str, *, maybe_namespace: bool = False) -> Resource | None:
-    """A namespace may be called like a kind, as `jobs` and `ingress` often are."""
+    """Return the resource that `word` names, or None. A namespace may be named like a kind, as `jobs` and `ingress` often are."""
     name = _KIND_WORDS.get(word, word)
     found = find_builtin(name)
     if found is None:
@@ -184,7 +187,7 @@ async def list_targets(scope: Scope, resources: Sequence[Resource], namespace: s
 
 
 async def _list_visible(scope: Scope, kind: Resource | str, namespace: str, **options: Any) -> list[Object]:
-    """List in the namespace; without one, everywhere, or else in the user's own."""
+    """List the objects in `namespace`. Without a namespace, list all namespaces, or else the user's own namespace."""
     for place in [namespace] if namespace else [EVERYWHERE, scope.namespace or scope.client.namespace]:
         try:
             return [item async for page in scope.client.pages(kind, place, limit=0, **options) for item in page.items]
@@ -195,7 +198,7 @@ async def _list_visible(scope: Scope, kind: Resource | str, namespace: str, **op
 
 
 def _find_near(words: str, wanted: _Wanted, known: Sequence[Target], *, is_bound: bool) -> list[Target]:
-    """Raises UsageError if none is near."""
+    """Return the known objects that best match the wanted name. Raises UsageError if none is similar enough."""
 
     def rate(target: Target) -> float:
         if is_bound and target.namespace != wanted.namespace:
@@ -225,7 +228,7 @@ def _find_near(words: str, wanted: _Wanted, known: Sequence[Target], *, is_bound
 
 
 def _choose(scope: Scope, words: str, found: Sequence[Target]) -> Target:
-    """`found` are in the order of their kinds. Raises UsageError."""
+    """Choose one object from `found`, which is ordered by kind. Raises UsageError if the choice is ambiguous."""
     distinct: dict[tuple[str, str], Target] = {}
     for each in found:
         distinct.setdefault((each.namespace, each.name), each)

@@ -1,4 +1,4 @@
-"""Reads a cluster, as short texts. All functions raise SlothError."""
+"""Reads objects, events and health from a cluster, and returns them as short texts. All functions raise SlothError."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _UNFOLDED = 2**30  # a value that is broken into lines could not be masked
 
 
 async def look(scope: Scope, kind: str, namespace: str = "", *, labels: str = "", fields: str = "", wide: bool = False) -> Answer:
-    """The server's table of a kind. Without a namespace: of all, or for a user without that right of their own.
+    """Return the API server's table of a kind. Without `namespace`, list all namespaces, or the user's own if that is forbidden.
 
     `wide`: with labels, and with nodes, addresses, selectors and images where the kind has them.
     """
@@ -81,7 +81,7 @@ def _join_labels(item: Object) -> str:
 
 
 async def describe(scope: Scope, kind: str, name: str, namespace: str = "", *, env: bool = True, output: bool = True) -> Answer:
-    """An object as YAML, with its events. `env`: show plain `env` values; `output`: what containers wrote as they ended."""
+    """Return an object as YAML, with its events. `env` shows plain `env` values, and `output` shows termination messages."""
     item = await scope.client.get(kind, name, namespace or scope.namespace or None)
     shown = redact_document(_withhold(bare(item), env=env, output=output))
     text = printable(yaml_text(shown, width=_UNFOLDED), lines=True)
@@ -93,7 +93,7 @@ async def describe(scope: Scope, kind: str, name: str, namespace: str = "", *, e
 
 
 def _withhold(value: Any, *, env: bool, output: bool, field: str = "") -> Any:
-    """At any depth, so that templates of pods in custom kinds count too."""
+    """Hide sensitive fields at any depth, so that pod templates in custom kinds are covered too."""
     if isinstance(value, list):
         return [_withhold(each, env=env, output=output, field=field) for each in value]
     if not isinstance(value, dict) or field in ("labels", "matchLabels", "selector", "nodeSelector"):
@@ -119,7 +119,7 @@ def _holds_object(text: object) -> bool:
 async def events(
     scope: Scope, namespace: str = "", *, kind: str = "", name: str = "", warnings: bool = False, since: float | None = None
 ) -> Answer:
-    """The last events of an object, a namespace, or all namespaces. `since` is in seconds."""
+    """Return the latest events of an object, a namespace, or all namespaces. `since` is in seconds."""
     place = namespace or scope.namespace or EVERYWHERE
     found = await scope.client.events(place, kind=kind, name=name, types=["Warning"] if warnings else ())
     everywhere, now = place == EVERYWHERE and not name, datetime.now(UTC)
@@ -132,7 +132,7 @@ async def events(
 
 
 async def health(scope: Scope) -> Answer:
-    """As `sloth health` where the nodes can be reached; else what the API tells."""
+    """Check the cluster's health like `sloth health` if the nodes can be reached, or else through the Kubernetes API."""
     if scope.reaches_nodes:
         from sloth.operations.health.actions import check_cluster  # loads the SSH library
 

@@ -1,4 +1,4 @@
-"""`sloth scan` on a scope: for the command line, the page, an intent and a tool."""
+"""Runs `sloth scan` for a scope. The command line, the web page, an intent and a tool all use this module."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ _SHOWN = 15  # checks: a model has little room
 
 
 async def answer_scan(scope: Scope) -> Answer:
-    """Raises SlothError."""
+    """Run the security scan, and return the report as an answer. Raises SlothError."""
     report = await scan_scope(scope)
     return Answer(kind="scan", text=format_text(report, _SHOWN), data=asdict(report))
 
 
 async def scan_scope(scope: Scope, settings: Settings | None = None, nodes: Awaitable[NodeScan] | None = None) -> ScanReport:
-    """By default with the record's settings, and on the nodes only for their owner. Raises SlothError."""
+    """Scan the cluster. By default, use the settings in the state, and scan the nodes only for their owner. Raises SlothError."""
     settings = settings or Settings(await read_settings(scope))
     if scope.cluster.source == "record":
         record = await asyncio.to_thread(peek_record, scope.options, scope.cluster.name_in_source)
@@ -45,7 +45,7 @@ async def scan_scope(scope: Scope, settings: Settings | None = None, nodes: Awai
 
 
 def _name_cluster(mend: str, cluster: ClusterInfo) -> str:
-    """Without it, `sloth kube` would change the cluster of the current context."""
+    """Add the cluster option to a `sloth kube` command, which would otherwise change the cluster of the current context."""
     option = "--context" if cluster.source == "context" else "--cluster"
     name = quote(cluster.name_in_source) if cluster.source in ("context", "record", "stored") else "NAME"
     return mend.replace("`sloth kube ", f"`sloth kube {option} {name} ", 1)
@@ -57,7 +57,7 @@ async def read_settings(scope: Scope) -> ScanSpec:
 
 
 async def read_nodes(scope: Scope, *, allowed: bool = True) -> NodeScan:
-    """The caller has checked the right to it."""
+    """Scan the nodes, or report why they were not checked. The caller must have checked the permission."""
     if allowed and scope.cluster.is_demo:
         return msgspec.convert(await scope.client.ask(Request("GET", "/demo/scan")), prepare(NodeScan))
     if allowed and scope.cluster.source == "record":

@@ -1,4 +1,4 @@
-"""Limits the slow steps of an answer, and tells who waits for it what is under way."""
+"""Limits the time of an answer's slow steps, and shows the user which step is running."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _STEPS: ContextVar[list[str]] = ContextVar("steps")
 
 @contextmanager
 def show_progress(say: Callable[[str], None]) -> Iterator[None]:
-    """Within the block, say now and then which step is under way. Needs a running event loop."""
+    """Within the block, periodically call `say` with the current step. Needs a running event loop."""
     steps: list[str] = []
     started = time.monotonic()
 
@@ -55,7 +55,7 @@ def name_step(title: str) -> Iterator[None]:
 
 
 async def wait_for_machines(read: Callable[[], T]) -> T:
-    """Run blocking work that only reads nodes, and leave it behind at the limit. Raises SlothError."""
+    """Run blocking work that only reads from nodes, and abandon the work at the time limit. Raises SlothError."""
     seconds = stretched(MACHINE_SECONDS)
     try:
         with name_step(f"Checking the machines over SSH, for at most {seconds:g} s"):

@@ -1,4 +1,4 @@
-"""Opens the header of an age file with the backup key, and writes another for a key that opens only that file.
+"""Decrypts the header of an age file with the backup key, and writes a new header for a key that decrypts only that file.
 
 The header holds the file's own key, encrypted for each recipient. Only the program `age` reads the data behind it.
 """
@@ -22,7 +22,7 @@ _BECH32_GENERATOR = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 
 @dataclass(frozen=True)
 class OneTimeKey:
-    """`identity` opens the file if `header` takes the place of `stored_header`."""
+    """A key for one file. `identity` decrypts the file if `header` replaces `stored_header`."""
 
     stored_header: bytes
     header: Secret
@@ -30,7 +30,7 @@ class OneTimeKey:
 
 
 def make_one_time_key(head: bytes, key: Secret) -> OneTimeKey:
-    """Make a key for the file that begins with `head`. Raises NotSealed."""
+    """Create a key that decrypts only the file that begins with `head`. Raises NotSealed."""
     from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
     from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
@@ -46,7 +46,7 @@ def make_one_time_key(head: bytes, key: Secret) -> OneTimeKey:
 
 
 def make_key_pair() -> tuple[str, Secret]:
-    """Make a recipient for age, and its identity."""
+    """Create an age key pair, and return the recipient and the identity."""
     from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
     key = X25519PrivateKey.generate()
@@ -92,7 +92,7 @@ def _encode_identity(private: bytes) -> Secret:
 
 
 def _encode_bech32(prefix: bytes, key: bytes) -> str:
-    """Write a key of 32 bytes as age reads it."""
+    """Encode a 32-byte key in the Bech32 format that age reads."""
     digits = _split_digits(int.from_bytes(key) << 4, 52)
     checksum = 1
     for digit in (*(byte >> 5 for byte in prefix), 0, *(byte & 31 for byte in prefix), *digits, *bytes(6)):

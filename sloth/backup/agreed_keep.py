@@ -1,4 +1,7 @@
-"""Remembers a `keep` that the spec has lowered, until a person has pruned by the new one. A commit alone then deletes nothing."""
+"""Remembers the previous retention policy after the spec lowers `keep`, until a user prunes with the new policy.
+
+A commit alone therefore deletes no backups.
+"""
 
 from __future__ import annotations
 
@@ -16,14 +19,14 @@ Policy = Mapping[str, int]
 
 
 def agreed_policy(record: Record, wanted: Policy) -> dict[str, int]:
-    """Return the policy for a prune without a person: it keeps what the spec, the applied spec or a former one keeps."""
+    """Return the policy for an unattended prune. It keeps whatever the spec, the applied spec or an earlier spec would keep."""
     policies = [wanted, _read_policy(record.document), record.backup.get(_KEY, wanted)]
     keeps_all = not all(any(policy.values()) for policy in policies)
     return {field.name: 0 if keeps_all else max(policy.get(field.name, 0) for policy in policies) for field in fields(KeepSpec)}
 
 
 def with_former_keep(record: Record, document: Mapping[str, Any]) -> Record:
-    """Note the present policy if that of a new spec keeps less."""
+    """Return the state with the current retention policy saved, if the new spec in `document` keeps fewer backups."""
     if not record.document or not has_backups(record):
         return record
     wanted = _read_policy(document)
@@ -39,7 +42,10 @@ def without_former_keep(record: Record) -> Record:
 
 
 def with_imported_keep(record: Record) -> Record:
-    """Note the policy of an export without a run history. Nothing in its cluster shows whether a later spec kept more."""
+    """Return the state with the retention policy of an export that has no run history marked as imported.
+
+    Nothing in the cluster shows whether a later spec kept more backups.
+    """
     policy = _read_policy(record.document)
     if not keyring(record) or not any(policy.values()):
         return record
@@ -47,7 +53,7 @@ def with_imported_keep(record: Record) -> Record:
 
 
 def is_imported_keep(record: Record, policy: Policy) -> bool:
-    """Tell whether this policy came with an export, and no person has confirmed it since."""
+    """Return whether `policy` came from an export, and no user has confirmed it since."""
     return bool(record.backup.get(_IMPORTED_KEY) == dict(policy))
 
 

@@ -1,4 +1,7 @@
-"""Steps that set a node's state aside and put it back, for every distribution. `aside.sh` does the work."""
+"""Builds the steps that move a node's data aside before a restore, and move it back.
+
+`aside.sh` does the work for every distribution.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _HIDDEN = ".sloth-aside"  # on a disk of etcd's own
 
 
 def set_aside_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
-    """Stop the node and move its state aside. What an earlier run of the same restore has put there stays."""
+    """Return a step that stops the node and moves its data aside. Data saved by an earlier run of the same restore is kept."""
     name = _generation(cluster)
     is_empty = f"! ls -d {' '.join(state.files)} {state.etcd}/member 2>/dev/null | grep -q ."
     return Do(
@@ -32,7 +35,7 @@ def set_aside_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
 
 
 def keep_copy_step(state: NodeState, node: Node, cluster: Cluster, *, before: str = "true") -> Do:
-    """Copy the node's state aside after the shell command `before`, once for each restore."""
+    """Return a step that runs the shell command `before`, then copies the node's data aside, once per restore."""
     return Do(
         title="save etcd's current data",
         run=aside_text(state, f"{before} && keep_copy {quote(_generation(cluster))}"),
@@ -41,7 +44,7 @@ def keep_copy_step(state: NodeState, node: Node, cluster: Cluster, *, before: st
 
 
 def put_back_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
-    """Stop what the unfinished restore has started, and put the old state back."""
+    """Return a step that stops what the unfinished restore has started, and moves the old data back."""
     return Do(
         title="put the old data back",
         run=aside_text(state, f"put_back {quote(_generation(cluster))}"),
@@ -71,7 +74,7 @@ def scratch_folder(state: NodeState) -> str:
 
 
 def delete_old_data_step(state: NodeState) -> Do:
-    """Delete what was set aside on etcd's disk, when the host leaves."""
+    """Return a step that deletes the old data that was moved aside on etcd's disk. It runs when the host leaves the cluster."""
     folders = " ".join(f"{folder}/{_HIDDEN}" for folder in state.spare)
     return Do(title="delete old data of etcd", run=f"rm -rf {folders}", hint="sloth down")
 

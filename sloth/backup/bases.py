@@ -1,4 +1,4 @@
-"""Rules for the full copies that differences rely on. docs/decisions/0101-differential-copies.md"""
+"""Rules for the full backups on which differential backups depend. See docs/decisions/0101-differential-copies.md."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ _OPEN = 2  # bases of a volume: a backup under way may have chosen one that anot
 
 
 def list_usable(files: Mapping[str, int], cluster: str, now: float) -> str:
-    """Write the lines `FILE SIZE` of the copies that a new backup may take as its bases."""
+    """Return a line `FILE SIZE` for each volume backup on which a new differential backup may be based."""
     recent = {name for name in manifests_in(files, cluster) if now - taken_at(name) < _LIFETIME and name + DAMAGED not in files}
     return "".join(f"{file} {size}\n" for file, size in sorted(files.items()) if backup_of_volume(file) in recent)
 
 
 def find_open_bases(rows: Sequence[Row], now: float) -> set[str]:
-    """Find the backups whose bases the next backups may name. Nodes cannot see that one was deleted. `rows` are newest first."""
+    """Find the full backups on which the next backups may be based. Nodes cannot see that a full backup was deleted.
+
+    `rows` are newest first.
+    """
     newest = defaultdict(list)
     for row in rows:
         for stored in row.copies:
@@ -31,7 +34,7 @@ def find_open_bases(rows: Sequence[Row], now: float) -> set[str]:
 
 
 def find_needed(rows: Sequence[Row], staying: Iterable[str]) -> set[str]:
-    """Find the backups with the bases of those that stay, and with their bases in turn."""
+    """Find the backups that hold the full backups on which the backups in `staying` depend, directly or indirectly."""
     by_name = {row.name: row for row in rows}
     with_bases = [row.name for row in rows if any(stored.copy.is_base for stored in row.copies)]
     needed: set[str] = set()
@@ -47,7 +50,7 @@ def find_needed(rows: Sequence[Row], staying: Iterable[str]) -> set[str]:
 
 
 def sort_for_deletion(rows: Sequence[Row], going: Collection[str]) -> list[str]:
-    """Put each difference before its base, so that an interrupted run leaves none without it."""
+    """Sort each differential backup before its full backup, so that an interrupted run leaves none without its full backup."""
     users: dict[str, set[str]] = {name: set() for name in sorted(going)}
     for row in rows:
         if row.name in users:

@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 
 def place_of(options: Options, spec: ClusterSpec) -> Place:
-    """Storage configured in the spec. Raises UsageError, CredentialsError, StateError."""
+    """Return the backup location that the spec configures. Raises UsageError, CredentialsError or StateError."""
     from sloth.backup.places import BucketPlace, FolderPlace, place_at
 
     root, backup = data_dir(options.state_dir), spec.backup
@@ -111,7 +111,7 @@ def require_mounted(place: Place, cluster: str, record: Record) -> None:
 
 
 def mark(place: Place) -> None:
-    """Mark a folder as containing backups."""
+    """Write the marker file that shows that a directory contains backups."""
     from sloth.backup.places import FolderPlace
 
     if isinstance(place, FolderPlace) and not place.read(MARK):
@@ -119,7 +119,10 @@ def mark(place: Place) -> None:
 
 
 def mark_mounted(place: Place, cluster: str, record: Record) -> None:
-    """Mark a folder that is mounted here and on nodes. Creates it only right below a mount point. Raises StateError."""
+    """Write the marker file into a backup directory that is mounted here and on the nodes.
+
+    A missing directory is created only directly below a mount point. Raises StateError.
+    """
     from sloth.backup.places import FolderPlace
 
     if not isinstance(place, FolderPlace):
@@ -131,12 +134,12 @@ def mark_mounted(place: Place, cluster: str, record: Record) -> None:
 
 
 def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
-    """All backups of that cluster, newest first. Unusable ones have a reason."""
+    """Return all backups of the cluster, newest first. Each unusable backup includes the reason."""
     return read_catalogue(place, cluster, record)[0]
 
 
 def read_catalogue(place: Place, cluster: str, record: Record) -> tuple[list[Row], Lineages]:
-    """Like `catalogue`, with the restores by which the backups were judged."""
+    """Return all backups of the cluster, newest first, and the restore lineages against which they were checked."""
     require_mounted(place, cluster, record)
     files = place.sizes()
     lineages = read_lineages(place, cluster, record, files)
@@ -146,7 +149,7 @@ def read_catalogue(place: Place, cluster: str, record: Record) -> tuple[list[Row
 def search_catalogue(
     place: Place, cluster: str, record: Record, *, named: str = "", follows: bool = False, files: Mapping[str, int] | None = None
 ) -> Search:
-    """Read the backups that decide which is the newest, and the `named` one. Raises StateError.
+    """Read only the backups that are needed to determine the newest backup, and the `named` backup. Raises StateError.
 
     If the search `follows` that one, it decides which restores onto other machines were rehearsals.
     """
@@ -161,13 +164,16 @@ def search_catalogue(
 
 
 def sort_newest_first(rows: Collection[Row]) -> list[Row]:
-    """Sort for a choice among them: those that a wrong clock dated in the future come last."""
+    """Sort backups newest first. Backups that a wrong clock dated in the future come last."""
     ahead = dated_in_future({row.name: row.taken for row in rows}, time.time())
     return sorted(rows, key=lambda row: (row.name in ahead, -row.taken))
 
 
 def newest_usable(options: Options, spec: ClusterSpec, record: Record) -> str:
-    """Name of the backup that `restore` would use, or `in doubt`; "" if there is none or the storage is unreachable."""
+    """Return the name of the backup that `restore` would use, or `in doubt`.
+
+    Return "" if there is no backup or the backup location is unreachable.
+    """
     try:
         return choose(place_of(options, spec), spec.name, record, "").name
     except SlothError as error:
@@ -175,7 +181,7 @@ def newest_usable(options: Options, spec: ClusterSpec, record: Record) -> str:
 
 
 def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
-    """Text about the remaining backups of a deleted cluster; "" if there are none."""
+    """Describe the backups that remain after a cluster is deleted. Return "" if there are none."""
     if not keyring(record):
         return ""
     try:
@@ -194,7 +200,7 @@ def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, f
 
 
 def find_row(place: Place, cluster: str, record: Record, name: str) -> Row:
-    """Judge the backup with that name, or else the newest, in whatever state. Raises SlothError."""
+    """Return the backup called `name`, or else the newest backup, whether usable or not. Raises SlothError."""
     require_mounted(place, cluster, record)
     files = place.sizes()
     names = manifests_in(files, cluster)
@@ -226,7 +232,7 @@ def _unknown(place: Place, name: str, names: Sequence[str]) -> UsageError:
 
 
 def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
-    """The backup with that name, or the newest usable one. Raises KubernetesError, StateError, UsageError.
+    """Return the backup called `name`, or else the newest usable backup. Raises KubernetesError, StateError or UsageError.
 
     With `certain`, also refuses to choose if times and contents disagree about the newest, or if this record may be outdated.
     """
@@ -292,7 +298,7 @@ def mark_verified(place: Place, manifest: Manifest, at: int, seconds: float) -> 
 
 
 def remove(place: Place, *names: str) -> None:
-    """Delete backups in this order. The manifest of each is first, so that none is ever listed incompletely."""
+    """Delete backups in the given order. Each manifest is deleted first, so that no incomplete backup is ever listed."""
     if not names:
         return
     volumes = defaultdict(list)
@@ -326,7 +332,7 @@ def remove_unfinished(place: Place, cluster: str, *, scheduled: bool = False) ->
 
 
 def prepare_sending(options: Options, spec: ClusterSpec, record: Record, *, rehearse: bool) -> Sending:
-    """Find how nodes upload, and mark a folder for them if this machine can. Raises UsageError, CredentialsError."""
+    """Return the nodes' upload settings, and mark the backup directory if possible. Raises UsageError or CredentialsError."""
     if not spec.backup.to:
         return Sending(send_to_control_plane(spec))
     sending = upload_settings(spec)
@@ -375,7 +381,7 @@ def upload_settings(spec: ClusterSpec) -> Sending:
 
 
 def policy_for_nodes(spec: ClusterSpec) -> dict[str, Any]:
-    """The policy for the key of the nodes. Raises UsageError, ConfigError."""
+    """Return the bucket policy for the nodes' access key. Raises UsageError or ConfigError."""
     if not spec.backup.to.startswith("s3://"):
         summary = f"{spec.backup.to or 'this machine'} is no S3 bucket, so nodes have no key for it"
         raise UsageError("backup/schedule-place", summary, where="spec.backup.to", hint="sloth explain spec.backup.to")

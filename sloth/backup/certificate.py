@@ -19,7 +19,7 @@ def fingerprint(certificate: str) -> str:
 
 
 def list_replaced(certificate: str) -> list[str]:
-    """List the fingerprints of all keys that the record had before this one. A damaged certificate names none."""
+    """List the fingerprints of all backup keys that the state had before this key. A damaged certificate lists none."""
     try:
         return [found.decode() for found in _REPLACED.findall(_decode(certificate))]
     except ValueError:
@@ -27,7 +27,7 @@ def list_replaced(certificate: str) -> list[str]:
 
 
 def replaces(certificate: str, other: str) -> bool:
-    """Tell whether a rotation has made the first certificate after the other one."""
+    """Return whether a key rotation created `certificate` after `other`."""
     replaced = list_replaced(certificate)
     return bool(replaced) and fingerprint(other) in replaced
 

@@ -1,4 +1,4 @@
-"""What the record remembers of claims that are to get their data back, so that the next run continues an interrupted one."""
+"""Stores in the state the PVCs whose data must still be restored, so that the next run can resume an interrupted run."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _KEY = "lost_volumes"
 
 @dataclass(frozen=True, kw_only=True)
 class LossNote:
-    """A volume whose node leaves, or whose PersistentVolume is being exchanged."""
+    """A volume whose node is leaving the cluster, or whose PersistentVolume is being replaced."""
 
     volume: str
     claim: str  # "" if it has none
@@ -23,7 +23,7 @@ class LossNote:
     successor: str = ""  # the one to create, as JSON
 
     def as_volume(self) -> Volume:
-        """Return the volume as it was when it was noted."""
+        """Return the volume as it was when this entry was saved."""
         return Volume(
             name=self.volume,
             nodes=(self.node,),
@@ -36,7 +36,7 @@ class LossNote:
 
 
 def note_loss(volume: Volume) -> LossNote:
-    """Return the note for a volume that is a folder on one node."""
+    """Return the state entry for a volume that is a directory on one node."""
     return LossNote(volume=volume.name, claim=volume.claim if volume.bound else "", node=volume.nodes[0], path=volume.path)
 
 
@@ -45,18 +45,18 @@ def list_loss_notes(record: Record) -> list[LossNote]:
 
 
 def list_exchanged(record: Record) -> list[Volume]:
-    """List the volumes whose PersistentVolume may be missing, because its exchange is not finished."""
+    """List the volumes whose PersistentVolume may be missing, because its replacement is not finished."""
     return [note.as_volume() for note in list_loss_notes(record) if note.successor]
 
 
 def with_losses(record: Record, volumes: Iterable[Volume]) -> Record:
-    """Note those of these volumes that a claim has and a backup can have. Earlier notes stay."""
+    """Return the state with entries for the `volumes` that are bound to a PVC and can be backed up. Earlier entries are kept."""
     notes = {volume.name: note_loss(volume) for volume in volumes if volume.bound and volume.can_be_copied}
     return _with_all(record, {**notes, **{note.volume: note for note in list_loss_notes(record)}}.values())
 
 
 def with_loss_note(record: Record, note: LossNote) -> Record:
-    """In place of an earlier note of that volume."""
+    """Return the state with `note` replacing any earlier entry for the same volume."""
     return _with_all(record, [*list_loss_notes(without_loss_notes(record, [note.volume])), note])
 
 

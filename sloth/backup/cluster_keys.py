@@ -1,4 +1,4 @@
-"""Reads which authorities and keys a backup would make valid, in a form that can be compared with the cluster's."""
+"""Reads digests of the CAs and keys that restoring a backup would make valid, for comparison with the cluster's own."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def find_key_files(backup_paths: Iterable[str]) -> dict[str, str]:
 
 
 def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = None) -> Digests:
-    """Read the keys of a decrypted backup. With `unseal`, the signing key is in its snapshot. Raises TarError."""
+    """Return digests of the keys in a decrypted backup. `unseal` extracts the signing key from the snapshot. Raises TarError."""
     texts: dict[str, bytes] = {}
     values: dict[bytes, bytes] = {}
     with tarfile.open(path, "r|gz") as archive:
@@ -57,7 +57,7 @@ def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = No
 
 
 def read_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
-    """Read the authorities that pods trust, and the bootstrap data, from etcd's snapshot. K3s and RKE2 back up no file with them.
+    """Read the CAs that pods trust, and the bootstrap data, from an etcd snapshot. K3s and RKE2 back up no file with them.
 
     The snapshot also has earlier revisions, in any order.
     """
@@ -73,7 +73,7 @@ def read_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
 
 
 def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
-    """Read the authorities that the record's kubeconfig trusts."""
+    """Return digests of the CA certificates that the state's kubeconfig trusts."""
     if kubeconfig is None:
         return set()
     server = yaml.safe_load(kubeconfig.reveal())["clusters"][0]["cluster"]
@@ -81,7 +81,10 @@ def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
 
 
 def write_digest_command(path: str) -> str:
-    """Write the shell's counterpart of `_digest_key`, so that no key leaves its node. It prints nothing without the file."""
+    """Return a shell command that hashes a key like `_digest_key`, so that no key leaves its node.
+
+    The command prints nothing if the file is missing.
+    """
     return f"test -s {quote(path)} && tr -d '[:space:]' <{quote(path)} | sed 's/.*://' | tr -d '\\n' | sha256sum | cut -d' ' -f1"
 
 
@@ -102,7 +105,10 @@ def _digest_certificates(text: bytes) -> set[str]:
 
 
 def _digest_key(text: bytes) -> str:
-    """Hash a key without its layout. Servers that have joined write the same token as `K10HASH::server:TOKEN`."""
+    """Hash a key, ignoring whitespace and any prefix.
+
+    Servers that have joined write the same token as `K10HASH::server:TOKEN`.
+    """
     return hashlib.sha256(b"".join(text.split()).rpartition(b":")[2]).hexdigest()
 
 

@@ -49,7 +49,7 @@ class _Reader:
         return data
 
     def head(self) -> tuple[int, int]:
-        """Tag and length in bytes; -1 = indefinite."""
+        """Read an element's tag and its length in bytes. A length of -1 means indefinite."""
         tag, first = self.take(2)
         if first < 0x80:
             return tag, first
@@ -79,7 +79,7 @@ class _Reader:
 
 
 def find_start(head: bytes) -> int | None:
-    """Find where a streamed archive begins, behind whatever a login shell printed. None if it does not."""
+    """Return the offset at which a streamed archive begins, after any output of a login shell, or None if it is not found."""
     start = head.find(bytes([_SEQUENCE, 0x80]) + _AUTH_ENVELOPED)
     return start if start >= 0 else None
 

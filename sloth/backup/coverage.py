@@ -1,4 +1,4 @@
-"""Reads a node's list of volumes, and tells whether backups copy a claim, by the rule of `select_volumes.jq`. Pure functions."""
+"""Parses a node's list of volumes, and decides like `select_volumes.jq` whether a PVC is backed up. All functions are pure."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ END = "end"  # the last line of a complete answer, which may have no other
 
 @dataclass(frozen=True)
 class Claim:
-    """A bound claim on any storage."""
+    """A bound PVC on any kind of storage."""
 
     volume: Volume
     storage: str  # for messages
@@ -40,7 +40,7 @@ class Claim:
     is_database: bool = False  # that label says `postgres`
 
     def is_wanted(self, wanted: BackupVolumesSpec) -> bool:
-        """Tell whether the spec leaves the PVC in the backups."""
+        """Return whether the spec includes the PVC in backups."""
         is_left_out = not self.volume.path and wanted.mounted is False and not self._is_named(wanted)
         return is_selected(self.volume.claim, wanted) and not is_left_out
 
@@ -60,7 +60,7 @@ class Claim:
 
 
 def read_claim(item: Mapping[str, Any]) -> Claim | None:
-    """Read a PersistentVolume. None if no claim has it."""
+    """Return the PVC that a PersistentVolume is bound to, or None if the volume is not bound."""
     volume, spec = read_volume(item), item["spec"]
     if volume is None or not volume.bound:
         return None
@@ -69,7 +69,7 @@ def read_claim(item: Mapping[str, Any]) -> Claim | None:
 
 
 def is_temporary(metadata: Mapping[str, Any]) -> bool:
-    """Tell whether a claim ends with its pod or with a restore, and so needs no copy."""
+    """Return whether a PVC is deleted with its pod or at the end of a restore, and so needs no backup."""
     has_pod = any(owner["kind"] == "Pod" and owner.get("controller") for owner in metadata.get("ownerReferences") or ())
     return has_pod or SCRATCH in (metadata.get("labels") or ())
 
@@ -83,7 +83,7 @@ def ask_for_volumes(kubectl: str, *, with_claims: bool = True) -> str:
 
 
 def parse_claims(rows: list[list[str]]) -> list[Claim]:
-    """Read the lasting claims from the tab-separated rows that `ask_for_volumes` prints."""
+    """Return the PVCs that are not temporary, from the tab-separated rows that `ask_for_volumes` prints."""
     temporary = {row[0] for row in rows if len(row) == 3 and is_temporary(_read_claim_row(row))}
     all_labels = read_claim_labels(rows)
     # A database with `replicas` is backed up once, under the claim of its StatefulSet.

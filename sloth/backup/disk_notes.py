@@ -1,4 +1,4 @@
-"""What the record remembers of the disks of nodes, for times when they cannot tell. Host keys identify a machine."""
+"""Stores facts about the nodes' disks in the state, for when the nodes cannot be asked. Host keys identify a machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _BEFORE = "before_restore"
 
 
 def list_noted_strays(record: Record, nodes: Collection[str]) -> list[Volume]:
-    """List the stray folders that sloth has left on the present machines of these nodes. They may have been deleted since."""
+    """List the stray directories that sloth has left on the current machines of `nodes`. They may have been deleted since."""
     return [
         stray_folder(note["node"], note["path"])
         for note in record.backup.get(_STRAYS, ())
@@ -23,7 +23,7 @@ def list_noted_strays(record: Record, nodes: Collection[str]) -> list[Volume]:
 
 
 def with_strays(record: Record, folders: Iterable[Volume]) -> Record:
-    """Note those of these volumes that are stray folders, and forget those of former machines."""
+    """Return the state with the stray directories among `folders` added, and those of replaced machines removed."""
     strays = {folder.name: folder for folder in (*list_noted_strays(record, record.nodes), *folders) if folder.is_stray}
     notes = [
         {"node": folder.nodes[0], "path": folder.path, "host_keys": _host_keys(record, folder.nodes[0])}
@@ -33,7 +33,7 @@ def with_strays(record: Record, folders: Iterable[Volume]) -> Record:
 
 
 def with_machines_before(record: Record, source: str) -> Record:
-    """Note the machines before a restore from that source, unless an interrupted one has."""
+    """Record the nodes' host keys before a restore from `source`, unless an interrupted restore has already done so."""
     note = record.backup.get(_BEFORE)
     if note and (note["source"] == source or unfinished_restore(record)):
         return record
@@ -42,7 +42,10 @@ def with_machines_before(record: Record, source: str) -> Record:
 
 
 def with_claims_before(record: Record, volumes: Iterable[Volume]) -> Record:
-    """Add to `with_machines_before` where these claims are: the restored API will not know. Others stay as noted."""
+    """Return the state with the locations of `volumes` added to the entry of `with_machines_before`.
+
+    The restored API will not know them. Other PVCs keep their saved locations.
+    """
     claims = {
         volume.claim: {"volume": volume.name, "node": volume.nodes[0], "path": volume.path, "continues": volume.continues}
         for volume in volumes
@@ -52,7 +55,7 @@ def with_claims_before(record: Record, volumes: Iterable[Volume]) -> Record:
 
 
 def list_claims_before(record: Record) -> list[Volume]:
-    """List the volumes that claims had before the restore that is under way."""
+    """List the volumes that the PVCs had before the current restore."""
     return [
         replace(stray_folder(at["node"], at["path"]), name=at["volume"], claim=claim, bound=True, continues=at["continues"])
         for claim, at in record.backup.get(_BEFORE, {}).get("claims", {}).items()

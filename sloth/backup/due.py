@@ -1,4 +1,4 @@
-"""The one rule for the age of a backup: it is overdue when its schedule has missed two runs. `due.awk` is the same for nodes."""
+"""Defines when a backup is overdue: after its schedule has missed two runs. `due.awk` applies the same rule on the nodes."""
 
 from __future__ import annotations
 

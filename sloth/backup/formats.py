@@ -47,7 +47,7 @@ def estimate_room(copy: VolumeCopy) -> int:
 
 
 def list_confirmed_notes(unsealed: Mapping[str, RestoreNote | None], sealed: Iterable[RestoreNote]) -> set[str]:
-    """List the files of the unsealed notes that count, because earlier releases sealed no note.
+    """List the files of the unsealed restore notes that are still trusted, because earlier releases sealed no notes.
 
     Such a note counts if sealed notes have ended every lineage that the note names.
     """

@@ -1,4 +1,4 @@
-"""Notices backups that have vanished: they were known, are gone, and `prune` would keep them.
+"""Detects vanished backups: known backups that are missing although `prune` would keep them.
 
 `create` and `prune` leave an inventory beside the backups. It can stop a prune, but never makes one delete more.
 """
@@ -31,10 +31,10 @@ _DISMISSED = 1000  # names; each control-plane node reports its last 100
 
 
 class Inventory:
-    """The known backups of a cluster, and the place as it is now. The constructor and all methods raise StateError."""
+    """Compares a cluster's known backups with the backup location's files. The constructor and all methods raise StateError."""
 
     def __init__(self, place: Place, record: Record, keep: Policy, sent: Iterable[str] = ()) -> None:
-        """`keep` is that of the spec. `sent` are backups that nodes say they have uploaded."""
+        """Load the inventory. `keep` is the spec's retention policy. `sent` are the backups that nodes report as uploaded."""
         self._place, self._files, self._policy = place, place.sizes(), agreed_policy(record, keep)
         self._ring = ring = keyring(record)
         self._stored = stored = read_inventory(place, record.cluster, ring, self._files)
@@ -56,16 +56,16 @@ class Inventory:
 
     @property
     def is_sealed(self) -> bool:
-        """Whether the place has an inventory that no node can have written."""
+        """Whether the backup location has an inventory that no node can have written."""
         return self._stored.is_sealed
 
     def describe_loss(self) -> list[str]:
-        """Give a sentence if the inventory itself was deleted or overwritten, until a person has pruned."""
+        """Return a warning if the inventory itself was deleted or overwritten. The warning stays until a user has pruned."""
         file = self._record.cluster + SUFFIX
         return [f"{file} was deleted or overwritten, so lost backups may go unnoticed"] if self._is_lost else []
 
     def list_noted(self, volumes: Collection[str]) -> set[str]:
-        """List the backups that are noted to have a copy of one of these PersistentVolumes."""
+        """List the backups that, according to the inventory, contain one of the PersistentVolumes in `volumes`."""
         return {name for name, each in self._stored.manifests.items() if any(copy.volume in volumes for copy in each.volumes)}
 
     def estimate_prunable(self, keep: Policy) -> tuple[int, int]:
@@ -82,7 +82,10 @@ class Inventory:
         return len(going), sum(sizes[name] for name in going)
 
     def find_vanished(self, on_read: Callable[[Row], object] = lambda _: None) -> list[str]:
-        """List them, newest first. Reads few manifests unless it finds one, since a bucket's own rule may delete daily."""
+        """List the vanished backups, newest first.
+
+        Few manifests are read unless a backup has vanished, since a bucket's lifecycle rule may delete backups daily.
+        """
         vanished = self._find_gone_but_kept(on_read)
         pruned = self._read_pruned() if vanished else set()
         return [name for name in vanished if name not in pruned]
@@ -117,7 +120,9 @@ class Inventory:
                 on_read(self._judge(name))
 
     def renew(self, rows: Sequence[Row] = (), going: Collection[str] = (), *, acknowledge: bool = False) -> None:
-        """Note the present backups but those that are `going`. Vanished ones stay noted, unless a person acknowledges them.
+        """Update the inventory with the existing backups, except those in `going`.
+
+        Vanished backups stay listed unless a user acknowledges them.
 
         `rows` are backups that the caller has judged already.
         """
@@ -166,7 +171,7 @@ class Inventory:
         return [self._rows.get(name) or self._recall(name) for name in sorted(self._present | self._gone, reverse=True)]
 
     def _recall(self, name: str) -> Row:
-        """Describe a backup as if its files were sound. Without a noted manifest, only its time counts."""
+        """Describe a backup as if its files were intact. If the inventory has no manifest for it, only its time is known."""
         manifest = self._stored.manifests.get(name)
         copies = tuple(StoredCopy(manifest=manifest, copy=copy) for copy in manifest.volumes) if manifest else ()
         row = Row(name, taken_at(name), self._stored.verified.get(name, 0), manifest, contents=manifest, copies=copies)
@@ -178,5 +183,5 @@ class Inventory:
 
 
 def describe_vanished(names: Sequence[str]) -> list[str]:
-    """Give the warning of a command, if there are any."""
+    """Return a warning about the vanished backups in `names`, or an empty list if there are none."""
     return [f"{name_some(names)} {'has' if len(names) == 1 else 'have'} vanished"] if names else []

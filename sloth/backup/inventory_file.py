@@ -1,4 +1,4 @@
-"""The file `CLUSTER.inventory`, which passes on to other machines what `create` and `prune` have seen."""
+"""Reads and writes the file `CLUSTER.inventory`, which tells other machines which backups `create` and `prune` have seen."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ SUFFIX = ".inventory"
 
 @dataclass(frozen=True, kw_only=True)
 class Stored:
-    """The file. Nodes and the record report more backups: those count unless they are up to `until`, or `dismissed`."""
+    """The contents of the inventory file.
+
+    Further backups that nodes or the state report count as known, unless they are no newer than `until` or are `dismissed`.
+    """
 
     names: Collection[str] = ()
     until: str = ""  # when a person last pruned, as the name of a backup
@@ -34,7 +37,7 @@ class Stored:
 
 
 def read_inventory(place: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> Stored:
-    """Read the file, and add its pins and notes to what was seen. Raises StateError."""
+    """Read the inventory file, and add its pins and restore notes to the backup location's `seen` data. Raises StateError."""
     file = cluster + SUFFIX
     stored = _parse(place.read(file), file, ring) if file in files else Stored()
     inherited: dict[tuple[Kind, str], str] = {("manifest", name): pin for name, pin in stored.pins.items()}
@@ -45,7 +48,10 @@ def read_inventory(place: Place, cluster: str, ring: Sequence[Keys], files: Coll
 
 
 def inherit_once(place: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> None:
-    """Learn what other machines have seen. A restore goes on without it; `status` and `prune` read the file themselves."""
+    """Load what other machines have seen from the inventory, at most once.
+
+    A restore continues if the file cannot be read; `status` and `prune` read the file themselves.
+    """
     if place.seen.inherited is None:
         place.seen.inherited = {}
         with suppress(StateError):

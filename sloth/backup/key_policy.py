@@ -1,4 +1,4 @@
-"""The policy for the key with which nodes upload: it can add backups, and nothing else."""
+"""Builds the policy for the access key with which nodes upload. The key can add backups, and nothing else."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ _YEARS = 100  # it only carries a public key: nothing looks at its dates
 
 
 def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
-    """New keys for a cluster."""
+    """Generate new backup keys for a cluster."""
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
     from cryptography.hazmat.primitives.hashes import SHA256
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
@@ -54,7 +54,7 @@ def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
 
 
 def sign(line: bytes, signing_key: Secret) -> bytes:
-    """A manifest as stored: the line, and its signature as a node makes it."""
+    """Return `line` followed by its signature, in the format in which a node stores a manifest."""
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256
     from cryptography.hazmat.primitives.serialization import load_pem_private_key

@@ -1,4 +1,4 @@
-"""The result of the last `sloth backup drill`, as the record keeps it."""
+"""Stores the result of the last `sloth backup drill` in the state."""
 
 from __future__ import annotations
 

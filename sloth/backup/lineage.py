@@ -1,4 +1,4 @@
-"""Tells the backups of a restored cluster from those that its former nodes still upload.
+"""Distinguishes the backups of a restored cluster from the backups that its former nodes still upload.
 
 Each restore starts a lineage. Its ID is a key in etcd, so that it goes with the data, and nodes copy it into their manifests.
 A sealed note beside the backups names the lineages that the restore has ended. docs/decisions/0071-backups-that-protect.md
@@ -30,7 +30,10 @@ _RECORD_KEY = "lineage"
 
 @dataclass(frozen=True, kw_only=True)
 class Lineage:
-    """What one restore has started and ended. It names backups, because the clocks of nodes and operators may disagree."""
+    """The lineage that one restore started, and the lineages that it ended.
+
+    Backups are identified by name, because the clocks of nodes and operators may disagree.
+    """
 
     id: str
     cluster: str
@@ -48,14 +51,14 @@ class Lineage:
         return f"{self.cluster}-{self.id}{_SUFFIX}"
 
     def supersedes(self, manifest: Manifest) -> bool:
-        """Tell whether a lineage that this restore has ended made that backup afterwards."""
+        """Return whether the backup was created after this restore, by a lineage that this restore ended."""
         is_ended = manifest.lineage in self.ended and manifest.sealed_for in self.certificates
         return is_ended and manifest.taken > self.until and manifest.name not in self.later
 
 
 @dataclass(frozen=True)
 class Lineages:
-    """The restores that the place or the record knows."""
+    """The restores that the backup location or the state knows of."""
 
     known: Sequence[Lineage] = ()
     unreadable: Sequence[str] = ()  # files
@@ -66,11 +69,11 @@ class Lineages:
 
     @property
     def named(self) -> set[str]:
-        """The IDs of which a note speaks."""
+        """The lineage IDs that any restore note mentions."""
         return {"", *(name for lineage in self.known for name in (lineage.id, *lineage.ended))}
 
     def is_of_rival(self, manifest: Manifest) -> bool:
-        """Tell whether a copy of this cluster made that backup."""
+        """Return whether a clone of this cluster, restored onto other machines, created the backup."""
         is_restored = any(lineage.source == manifest.name for lineage in self.known)
         return not is_restored and (manifest.lineage in self.rivals or manifest.lineage in self.void)
 
@@ -81,13 +84,16 @@ class Lineages:
         return max((lineage for lineage in self.known if lineage.id not in ended), key=lambda each: each.at, default=None)
 
     def find_successor(self, manifest: Manifest) -> Lineage | None:
-        """Find the restore that makes a backup stale. One that somebody has restored by name is not."""
+        """Find the restore that makes a backup stale. A backup that was restored by name is never stale."""
         if any(lineage.source == manifest.name for lineage in self.known):
             return None
         return next((lineage for lineage in self.known if lineage.supersedes(manifest)), None)
 
     def update(self, record: Record) -> Record:
-        """Add the last restore to a record that was exported before it. The result is for choosing, not for saving."""
+        """Add the last restore to a state that was exported before that restore.
+
+        Use the result only to choose a backup; do not save it.
+        """
         current, restored = self.current, proof(record, "restored")
         if current is None or (restored and current == recorded_lineage(record)):
             return record
@@ -101,7 +107,7 @@ def lineage_id(restore: Restoring) -> str:
 
 
 def start_lineage(restore: Restoring, record: Record, earlier: Lineages, backups: Sequence[Manifest] | None) -> Lineage:
-    """Describe the lineage of a restore. `backups` are those that existed when it began; without them, its time must do."""
+    """Build the lineage of a restore. `backups` existed when the restore began; if it is None, the start time is used instead."""
     source = "" if restore.survivor else restore.name
     limit = min(restore.begun, taken_at(source)) if source else restore.begun
     until = limit if backups is None else max((manifest.taken for manifest in backups if manifest.taken <= limit), default=0)
@@ -125,7 +131,7 @@ def start_lineage(restore: Restoring, record: Record, earlier: Lineages, backups
 
 
 def read_lineages(place: Place, cluster: str, record: Record, files: Collection[str], following: str | None = None) -> Lineages:
-    """Read the notes among `files`, those that were there before, and the record's own. Raises StateError.
+    """Read the restore notes among `files`, the notes seen earlier, and the state's own note. Raises StateError.
 
     `following` is the lineage of chosen data. Of the restores onto other machines, only those that led to it count.
     """
@@ -146,7 +152,7 @@ def read_lineages(place: Place, cluster: str, record: Record, files: Collection[
 
 
 def _list_void(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
-    """List the IDs that these restores have disowned. One that is disowned has no say, and the record's own never is."""
+    """List the lineage IDs that `notes` declare void. A void restore cannot void others, and the state's own is never void."""
     void: set[str] = set()
     for note in sorted(notes, key=lambda each: (each != recorded, -each.at)):
         if note.id not in void:
@@ -157,7 +163,7 @@ def _list_void(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
 def _read_notes(
     place: Place, cluster: str, record: Record, files: Collection[str]
 ) -> tuple[list[Lineage], dict[str, Lineage | None]]:
-    """Return the notes that count, and the files that cannot be trusted, with what they say."""
+    """Return the trusted restore notes, and the untrusted files with their parsed contents."""
     recorded, ring = recorded_lineage(record), keyring(record)
     inherit_once(place, cluster, ring, files)
     remembered = place.seen.list_all("note")
@@ -184,7 +190,7 @@ def _read_notes(
 
 
 def store_lineage(place: Place, record: Record) -> None:
-    """Write the note of the record's last restore, unless the place has it. Raises StateError."""
+    """Write the note of the state's last restore, unless the backup location already has it. Raises StateError."""
     lineage, ring = recorded_lineage(record), keyring(record)
     if lineage is None or not ring:
         return
@@ -197,7 +203,7 @@ def store_lineage(place: Place, record: Record) -> None:
 
 
 def recorded_lineage(record: Record) -> Lineage | None:
-    """Return the lineage of the last restore that this record has seen."""
+    """Return the lineage of the last restore that the state knows of."""
     values = record.backup.get(_RECORD_KEY)
     return Lineage(**values) if values else None
 
@@ -212,7 +218,7 @@ def _list_machines(record: Record) -> list[str]:
 
 
 def _parse(text: bytes) -> Lineage:
-    """Raises ValueError, TypeError or KeyError if the note is damaged."""
+    """Parse a restore note. Raises ValueError, TypeError or KeyError if the note is damaged."""
     values = json.loads(split(text).line)
     lineage = Lineage(**{each.name: values[each.name] for each in fields(Lineage) if each.name in values})
     lists = (lineage.ended, lineage.certificates, lineage.later)
@@ -230,7 +236,10 @@ def _is_sealed(text: bytes, file: str, ring: Sequence[Keys]) -> bool:
 
 
 def _is_for(text: bytes, ring: Sequence[Keys]) -> bool:
-    """Tell a note for these keys from that of another cluster with this name. Raises as `_parse` does."""
+    """Return whether a note belongs to the keys in `ring`, not to another cluster with this name.
+
+    Raises ValueError, TypeError or KeyError if the note is damaged.
+    """
     signed, lineage = split(text), _parse(text)
     for keys in ring:
         with suppress(KubernetesError):

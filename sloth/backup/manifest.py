@@ -1,4 +1,4 @@
-"""Manifests: one line of JSON and a line with its signature (base64). Contains no secrets."""
+"""Defines backup manifests. A manifest is one line of JSON and one line with its base64 signature, and contains no secrets."""
 
 from __future__ import annotations
 
@@ -58,12 +58,12 @@ class Manifest:
 
     @property
     def base_backups(self) -> set[str]:
-        """The backups that have the bases of its differences."""
+        """The backups that hold the full backups on which this backup's differential backups depend."""
         return {backup_of_volume(copy.base.file) for copy in self.volumes if copy.base}
 
     @property
     def content(self) -> Mapping[str, int]:
-        """Expected values after a restore."""
+        """The etcd revision, hash and key count that are expected after a restore."""
         return {"revision": self.revision, "hash": self.hash, "keys": self.keys}
 
 
@@ -81,7 +81,7 @@ class Signed:
 
 
 def split(text: bytes) -> Signed:
-    """Split into the two lines. Raises Unreadable."""
+    """Split a signed file into its line of JSON and its signature. Raises Unreadable."""
     line, newline, rest = text.partition(b"\n")
     signature = rest.strip()
     if not newline or not signature or b"\n" in signature:

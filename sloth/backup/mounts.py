@@ -1,4 +1,4 @@
-"""Scripts that reach a claim through its mount: on a cloud disk, Longhorn or NFS."""
+"""Renders the scripts that access a PVC by mounting it, for volumes on a cloud disk, Longhorn or NFS."""
 
 from __future__ import annotations
 
@@ -9,5 +9,5 @@ _CONTAINERD_CONFIGS = "/var/lib/rancher/*/agent/etc/containerd/config.toml /etc/
 
 
 def mount_program(kubectl: str) -> str:
-    """Return the script with which a control-plane node has a claim mounted."""
+    """Return the script that a control-plane node runs to have a PVC mounted."""
     return fill("mount_claim.sh", KUBECTL=kubectl, CONFIGS=_CONTAINERD_CONFIGS)

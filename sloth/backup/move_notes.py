@@ -1,4 +1,4 @@
-"""What the record remembers of a volume that is handed over: two folders have its data until its old node has left."""
+"""Stores in the state the volumes that move to another node. Two directories hold the data until the old node has left."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _KEY = "moved_volumes"
 
 @dataclass(frozen=True, kw_only=True)
 class MoveNote:
-    """A folder of `node` of which `receiver` has a complete copy. Only the PersistentVolume says which of the two is in use."""
+    """A directory on `node` of which `receiver` has a complete copy.
+
+    Only the PersistentVolume says which of the two is in use.
+    """
 
     volume: str  # the same for the folders that restores have set aside from it
     node: str
@@ -33,7 +36,10 @@ def list_move_notes(record: Record) -> list[MoveNote]:
 
 
 def name_duplicates(record: Record, homes: Mapping[str, Collection[str]]) -> set[str]:
-    """Name the folders that have no data of their own if they are stray. `homes`: each volume's nodes; none amid its exchange."""
+    """Return the names of the directories that, if they are stray, hold only duplicate data.
+
+    `homes` maps each volume to its nodes, or to no nodes while its PersistentVolume is being replaced.
+    """
     folders = []
     for note in list_move_notes(record):
         if (nodes := homes.get(note.volume)) is None:
@@ -48,7 +54,7 @@ def name_duplicates(record: Record, homes: Mapping[str, Collection[str]]) -> set
 
 
 def with_move_notes(record: Record, notes: Sequence[MoveNote]) -> Record:
-    """Add these notes in place of earlier ones about the same folders."""
+    """Return the state with `notes` added, replacing earlier entries for the same directories."""
     by_folder = {(note.node, note.path): note for note in (*list_move_notes(record), *notes)}
     return _with_all(record, by_folder.values())
 

@@ -58,7 +58,7 @@ def backup_of_volume(file: str) -> str:
 
 
 def may_share_bases(name: str, other: str) -> bool:
-    """Tell by their times whether one of two backups can have a base of the other."""
+    """Return whether two backups are close enough in time for one to depend on a full backup in the other."""
     return abs(taken_at(name) - taken_at(other)) < 7 * 86400
 
 
@@ -69,7 +69,7 @@ def make_kept_name(cluster: str) -> str:
 
 
 def is_kept_copy(file: str, cluster: str) -> bool:
-    """Tell whether `--keep-volumes` has made that file, in this release or an earlier one."""
+    """Return whether `--keep-volumes` created `file`, in this release or an earlier release."""
     name = re.escape(cluster)
     return bool(re.fullmatch(rf"({name}-kept-\w{{3}}T\w{{6}}Z\.volume-1|kept-{name}-[0-9a-f]{{12}}){re.escape(ARCHIVE)}", file))
 
@@ -86,5 +86,5 @@ def backups_in(files: Collection[str], cluster: str) -> list[str]:
 
 
 def list_younger(files: Collection[str], cluster: str, taken: int) -> list[str]:
-    """List the complete backups that are newer than this time, by the nodes' clocks."""
+    """List the complete backups that are newer than `taken`, according to the nodes' clocks."""
     return [name for name in backups_in(files, cluster) if taken_at(name) > taken]

@@ -1,4 +1,4 @@
-"""Finds the backup with the cluster's newest data, and the reasons why nobody can tell which that is."""
+"""Finds the backup with the cluster's newest data, or the reason why that backup cannot be determined."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sloth.model.record import Record
 
 
 def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
-    """Return the first reason, or "". `rows` are newest first."""
+    """Return the first reason why the newest backup cannot be determined, or "". `rows` are newest first."""
     if newer := next((row for row in rows if row.has_newer_key), None):
         return newer.problem
     if lineages.unreadable:
@@ -35,7 +35,7 @@ def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
 
 
 def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
-    """Name the two candidates, if it matters whether a restore onto other machines was a recovery or a test."""
+    """Name both candidates if the newest backup depends on whether a restore onto other machines was a recovery or a test."""
     if not lineages.elsewhere or not manifests:
         return ""
     last = max(lineages.elsewhere, key=lambda each: each.at)
@@ -52,7 +52,7 @@ def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
 
 
 def require_unambiguous(rows: Sequence[Row], lineages: Lineages, place: Place, *, restoring: bool = False) -> None:
-    """Raise KubernetesError `backup/which` if there is a reason."""
+    """Raise KubernetesError `backup/which` if the newest backup cannot be determined."""
     reason = find_ambiguity(rows, lineages)
     newest = next((row.contents for row in rows if row.contents and not row.is_unvouched), None)
     if not reason and restoring and newest and newest.lineage in lineages.rivals:
@@ -68,7 +68,7 @@ def require_unambiguous(rows: Sequence[Row], lineages: Lineages, place: Place, *
 
 
 def nearest(usable: Sequence[Manifest], record: Record) -> Manifest:
-    """Of several, newest first, the one closest to the cluster's current data.
+    """Return the backup closest to the cluster's current data. `usable` is sorted newest first.
 
     If none was created since the last restore, that is the restored one: the backup made just before it contains the discarded
     data.
@@ -80,7 +80,7 @@ def nearest(usable: Sequence[Manifest], record: Record) -> Manifest:
 
 
 def _since(usable: Sequence[Manifest], record: Record) -> Sequence[Manifest]:
-    """Backups since the last restore; all without one."""
+    """Return the backups created since the last restore, or all backups if there was no restore."""
     restored, passed = proof(record, "restored"), passed_over(record)
     if restored is None:
         return usable
@@ -90,7 +90,7 @@ def _since(usable: Sequence[Manifest], record: Record) -> Sequence[Manifest]:
 
 
 def refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) -> None:
-    """Refuse if an earlier backup has a later etcd revision, or if the newest may have data that a restore has discarded."""
+    """Raise KubernetesError if an earlier backup has a later etcd revision, or `latest` may hold data discarded by a restore."""
     restored = proof(record, "restored")
     if restored and latest.name == restored.name:
         return
@@ -114,7 +114,7 @@ def refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) -
 
 
 def refuse_unread(latest: Manifest | None, rows: Sequence[Row], record: Record, *, with_volumes: bool) -> None:
-    """Raise StateError if a file that cannot be read may have newer data than a restore of `latest` would bring."""
+    """Raise StateError if an unreadable file may hold newer data than a restore of `latest` would bring back."""
     discarded = passed_over(record) or ()
     for row in rows:
         if row.superseded or row.name in discarded:

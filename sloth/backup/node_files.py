@@ -1,4 +1,4 @@
-"""Steps that give nodes the programs, keys and units for backups, and take them away."""
+"""Builds the steps that install and remove the backup programs, keys and systemd units on nodes."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def update_sender() -> Script[None]:
 
 
 def timer_steps(on_calendar: str, sending: Sending) -> list[Step]:
-    """Install the timer of a control-plane node, and its way to the place of the backups."""
+    """Install the backup timer on a control-plane node, and the script that uploads to the backup location."""
     key: Step = Do(title="remove the bucket's key", unless=f"[ ! -e {CURL} ]", run=f"rm -f {CURL}")
     if sending.curl:
         key = Put(path=CURL, content=sending.curl, mode=0o600)
@@ -86,7 +86,10 @@ def pruning_steps(cluster: str, backup: BackupSpec) -> list[Step]:
 
 
 def room_steps(node: Node, sending: Sending) -> list[Step]:
-    """Install the service that watches the disk of a node that keeps backups. It outlasts the schedule, as the backups do."""
+    """Install the service that watches the free disk space of a node that stores backups.
+
+    The service stays after the schedule is removed, as the backups do.
+    """
     unit = f"{UNIT}-room.service"
     return [
         *note_paths("backup-room", node, [f"{UNITS}/{unit}"]),
@@ -96,7 +99,7 @@ def room_steps(node: Node, sending: Sending) -> list[Step]:
 
 
 def server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
-    """Let a node hand encrypted copies of its volumes to the control plane. It gets no secret for that."""
+    """Let a node serve encrypted backups of its volumes to the control plane. The node needs no secret for this."""
     return [
         *note_paths("backup", node, [f"{UNITS}/{_SERVER}"]),
         *_serving_steps(node, keys),
@@ -105,7 +108,7 @@ def server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
 
 
 def serve_once_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
-    """Like `server_steps`, until the end of one manual backup. The unit of a schedule overrides this one."""
+    """Let a node serve its volumes until one manual backup has ended. The systemd unit of a schedule overrides this unit."""
     return [
         *_serving_steps(node, keys),
         Put(path=f"/run/systemd/system/{_SERVER}", content=_server_unit(node, mesh), then=_RELOAD),
@@ -114,7 +117,7 @@ def serve_once_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
 
 
 def clear_job() -> Script[str]:
-    """Make room for a manual backup. Return the name of an earlier one instead, while that is still being made."""
+    """Clear the previous manual backup job. If that backup is still running, return its name instead."""
     install = Put(path=MANUAL, content=fill("manual_backup.sh"), mode=0o700)
     results = yield from run_steps([_MAKE_FOLDER, install, Do(title="clear the last manual backup", run=f"sh {MANUAL} clear")])
     return results[-1].out
@@ -135,7 +138,7 @@ def ask_for_server() -> Ask:
 
 
 def revoke_steps() -> list[Step]:
-    """Remove a node's keys, and end a backup that has begun with them. One that mixes old and new keys could not be restored."""
+    """Remove a node's backup keys, and stop any backup that uses them. A backup with mixed keys could not be restored."""
     service = f"{UNIT}.service"
     return [
         Do(title="remove the old backup key", run=f"rm -f {SIGNING_KEY} {_SIGNER} {CERTIFICATE}"),
@@ -176,7 +179,7 @@ def shipper_steps(node: Node, cluster: str, kubectl: str, etcd_flags: str) -> li
 
 
 def hold_steps(node: Node, kubectl: str) -> list[Step]:
-    """Install the program that holds workloads, and the timer that releases them. That timer removes itself when it is idle."""
+    """Install the program that stops workloads for a backup, and the timer that releases them. An idle timer removes itself."""
     units = {f"{UNITS}/{name}": fill(name) for name in (f"{_RELEASE}.service", f"{_RELEASE}.timer")}
     return [
         *note_paths("backup-release", node, units),
@@ -189,7 +192,7 @@ def hold_steps(node: Node, kubectl: str) -> list[Step]:
 
 
 def remove_volumes_step() -> Do:
-    """Take volumes out of a node's schedule."""
+    """Remove volume backups from a node's schedule."""
     units = (_SERVER, f"{WAL_UNIT}.timer", f"{WAL_UNIT}.service")
     files = [*(f"{UNITS}/{unit}" for unit in units), f"{RUN}/copied", f"{RUN}/wal", *(f"{OWN}/{name}" for name in _VOLUME_FILES)]
     return _remove_step("take volumes out of the schedule", units, files)
@@ -212,12 +215,12 @@ def _remove_step(title: str, units: Sequence[str], files: Sequence[str]) -> Do:
 
 
 def install_packers() -> Do:
-    """Install the programs that pack and unpack copies of volumes."""
+    """Install age and zstd, which pack and unpack volume backups."""
     return install_packages("install age and zstd", {"age": "age", "zstd": "zstd"})
 
 
 def packing_steps(node: Node, folder: str = OWN) -> list[Step]:
-    """Install the programs that answer requests for copies."""
+    """Install the programs that respond to requests for volume backups."""
     return [
         Put(path=f"{folder}/pause", content=fill("pause_pods.sh"), mode=0o700),
         Put(path=f"{folder}/pack", content=fill("pack_volume.sh"), mode=0o700),

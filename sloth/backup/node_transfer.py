@@ -34,7 +34,7 @@ Report = Callable[[int, int], None]
 
 @dataclass(frozen=True)
 class TransferView:
-    """Where a script shows the progress of a transfer, given its title and node, and its notes."""
+    """Callbacks for a transfer's output. `show` opens a progress display for a title and a node, and `note` prints a message."""
 
     show: Callable[[str, str], AbstractContextManager[Report]]
     note: Callable[[str], None]
@@ -49,20 +49,20 @@ def install_steps() -> list[Step]:
 
 
 def ask_for_full_disk() -> Ask:
-    """Prints `full` if a full or read-only disk would make `install_steps` fail."""
+    """Return a step that prints `full` if a full or read-only disk would make `install_steps` fail."""
     has_room = f"""[ -w /var/lib ] && [ "$(($(stat -f -c '%f * %S' /var/lib) / 1048576))" -ge {_APT_MIB} ]"""
     run = f"command -v age >/dev/null && command -v zstd >/dev/null || {{ {has_room}; }} || echo full"
     return Ask(title="check the free space for age and zstd", run=run)
 
 
 def discard_step(path: str, fingerprint: str) -> Do:
-    """Delete a copy, unless anything in it has changed since it had this fingerprint."""
+    """Return a step that deletes the copy at `path`, unless its contents no longer match `fingerprint`."""
     return Do(title=f"delete the unused copy {path}", run=call_job("-", "discard", path, fingerprint), timeout=_WALK)
 
 
 @dataclass
 class Transfer:
-    """The scripts of one move, in the order in which they run. Each raises SlothError."""
+    """The scripts that move one volume between nodes, in the order in which they run. Each raises SlothError."""
 
     move: Move
     source: Node
@@ -72,7 +72,7 @@ class Transfer:
     _fingerprint: str = ""  # of the source, before it was read
 
     def offer(self) -> Script[bool]:
-        """Let the source wait for the receiver. Return False in a rehearsal, whose drain has ended no pod."""
+        """Start the sender, which waits for the receiver. Return False in a dry run, where the drain has evicted no pod."""
         volume = self.move.volume
         before = yield from self._insist(self.source, self._read_source(f"hand {volume.title} over"))
         if before.predicted:
@@ -83,7 +83,7 @@ class Transfer:
         return True
 
     def receive(self) -> Script[Status]:
-        """Unpack the stream on the receiver, beside the folder's future place."""
+        """Unpack the stream on the receiver, next to the directory's final path."""
         title, size = f"receive {self.move.volume.title}", self.move.size
         settings = {"way": "peer", "folder": self.move.path, "needed": size}
         try:
@@ -115,7 +115,7 @@ class Transfer:
             self.view.note(line)
 
     def require_unchanged(self) -> Script[None]:
-        """Require on the source that nothing has written since `offer`, and that nothing can."""
+        """Require on the source that the volume has not changed since the sender started, and that nothing can write to it."""
         volume = self.move.volume
         after = yield from self._insist(self.source, self._read_source(f"compare {volume.title}"))
         yield from require_unused(volume, partial(self._insist, self.source))
@@ -123,7 +123,7 @@ class Transfer:
             raise explain_failure(self.move.volume, "it changed while it was copied")
 
     def swap(self) -> Script[None]:
-        """Give the copy its name on the receiver. A folder of that name is set aside."""
+        """Rename the copy to its final path on the receiver. An existing directory at that path is moved aside."""
         step = Do(title=f"put {self.move.volume.title} in place", run=call_job(self._job, "swap"), timeout=_WALK)
         yield from self._insist(self.receiver, step)
 
@@ -153,7 +153,7 @@ class Transfer:
         return read_status((yield from self._insist(node, step)))
 
     def _insist(self, node: Node, step: Step) -> Script[Result]:
-        """Run a step, and wait out a break of the line: a new run would copy all of the pod's volumes again."""
+        """Run a step, and wait for a lost connection to return. A new run would copy all of the pod's volumes again."""
         return insist(step, node.name, self.view.note)
 
 

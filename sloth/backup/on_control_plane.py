@@ -1,4 +1,4 @@
-"""Backups that a cluster without `spec.backup.to` keeps on the disks of its control-plane nodes."""
+"""Gives access to the backups that a cluster without `spec.backup.to` stores on the disks of its control-plane nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the original of each overwritten file among a bucket's versions. The place then reads that one for the rest of the run.
+"""Finds the original version of each overwritten file in a bucket. The rest of the run then reads that version.
 
 The original manifest is the pinned one, or else the first with a valid signature: a node can add versions, but no earlier ones.
 It has the digests of the other files.
@@ -46,7 +46,7 @@ def _list_own(place: Place, name: str, files: Mapping[str, int]) -> list[str]:
 
 
 def _choose_files(place: Place, name: str, ring: Sequence[Keys], history: Mapping[str, Sequence[Version]]) -> bool:
-    """Note the earlier versions to read. Returns whether each overwritten file has its original."""
+    """Record which earlier versions to read. Return whether the original of every overwritten file was found."""
     # The probe of the nodes writes each manifest twice, with the same bytes.
     rewritten = {file for file, versions in history.items() if len({version.tag for version in versions}) > 1}
     if not rewritten:
@@ -90,7 +90,10 @@ def _read_manifests(place: Place, file: str, versions: Sequence[Version]) -> Ite
 
 
 def _choose_file(place: Place, file: str, size: int, sha256: str, versions: Sequence[Version]) -> bool:
-    """Try the current version first: somebody may have copied the original back."""
+    """Select the version of `file` that matches `sha256`, and return whether one was found.
+
+    The current version is tried first, because someone may have copied the original back.
+    """
     current = versions[-1]
     for version in (current, *versions[:-1]):
         if version.size != size:

@@ -1,4 +1,4 @@
-"""Notices backups that were replaced after sloth saw them, even by files of the same size with a node's signature.
+"""Detects backups that were replaced after sloth saw them, even by files with the same size and a node's signature.
 
 A pin is the digest of a manifest's signed line, and the fingerprint of the key that the backup is for. The manifest has the
 digests of all other files. Those are read again only when their version (ETag, or time of change) is no longer the same.
@@ -18,18 +18,18 @@ from sloth.model.volume import VolumeCopy
 
 
 def digest_manifest(text: bytes) -> str:
-    """Return the SHA-256 of the signed line, as `backup.sh` notes it."""
+    """Return the SHA-256 of a manifest's signed line, as `backup.sh` records it."""
     return hashlib.sha256(text.partition(b"\n")[0] + b"\n").hexdigest()
 
 
 def find_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
-    """Return the pinned digest, or "". A pin for other keys is of another cluster with this name."""
+    """Return the pinned digest of a backup, or "". A pin for other keys belongs to another cluster with this name."""
     digest, _, sealed_for = place.seen.get("manifest", name).partition(" ")
     return digest if digest and any(fingerprint(keys.certificate) == sealed_for for keys in ring) else ""
 
 
 def find_read_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
-    """Return the pinned digest, or "" if it rests only on a node's word."""
+    """Return the pinned digest of a backup, or "" if only a node has reported the digest."""
     was_read = place.seen.get("sound", name + MANIFEST) or ("manifest", name) in (place.seen.inherited or {})
     return find_pin(place, name, ring) if was_read else ""
 
@@ -50,7 +50,10 @@ def unpin(place: Place, name: str, volumes: Iterable[str]) -> None:
 
 
 def pin_sent(place: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:
-    """Take in the words `NAME:DIGEST` of nodes. They never change a pin: else one node could make every backup unusable."""
+    """Pin the `NAME:DIGEST` entries that nodes report.
+
+    A report never changes an existing pin, or else one node could make every backup unusable.
+    """
     for name, _, digest in (word.partition(":") for word in sent):
         if not ring or not digest or not cluster_of(name):
             continue
@@ -60,13 +63,13 @@ def pin_sent(place: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:
 
 
 def is_replaced(place: Place, name: str, text: bytes, ring: Sequence[Keys]) -> bool:
-    """Tell whether a manifest is another than the one that was seen or sent."""
+    """Return whether a manifest differs from the manifest that sloth saw earlier, or that a node reported."""
     expected = {find_pin(place, name, ring), *place.seen.reported.get(name, ())} - {""}
     return bool(text and expected - {digest_manifest(text)})
 
 
 def list_files(manifest: Manifest) -> list[tuple[str, int, str, str]]:
-    """List name, size, SHA-256 and title of the archive, of each volume and of each base."""
+    """List the name, size, SHA-256 and title of the archive, of each volume backup, and of each full backup that they need."""
     expected = [(manifest.name + ARCHIVE, manifest.archive_size, manifest.archive_sha256, f"the archive of {manifest.name}")]
     return expected + [
         (part.file, part.size, part.sha256, name_part(copy, part)) for copy in manifest.volumes for part in copy.parts
@@ -74,7 +77,7 @@ def list_files(manifest: Manifest) -> list[tuple[str, int, str, str]]:
 
 
 def name_part(copy: VolumeCopy, part: VolumeCopy) -> str:
-    """Return what messages call one of a copy's files."""
+    """Return the name that messages use for one file of a volume backup."""
     return (
         f"the backup of {copy.title}"
         if part.file == copy.file

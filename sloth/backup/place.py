@@ -1,4 +1,4 @@
-"""Storage for backups."""
+"""Defines the interface of a backup location."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ Report = Callable[[int, int], None]  # takes the bytes that were stored, and the
 
 
 class Place(Protocol):
-    """A folder of files that appear only when they are complete. All methods raise StateError."""
+    """A backup location: a directory of files that appear only when they are complete. All methods raise StateError."""
 
     @property
     def address(self) -> str:
-        """For messages."""
+        """The location's address, for use in messages."""
 
     @property
     def seen(self) -> Seen:
-        """What was seen here before."""
+        """What sloth has seen at this location before."""
 
     @property
     def may_have_versions(self) -> bool:
-        """Whether `list_versions` is worth asking."""
+        """Whether the location may keep earlier versions of files, so that `list_versions` is worth calling."""
 
     def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
-        """Map the files whose names begin so to their versions, oldest first; none if the place does not tell."""
+        """Map the files whose names begin with `start` to their versions, oldest first. Empty if versions are unavailable."""
 
     def version(self, name: str) -> str:
         """A text that changes when a listed file is written again; "" if it is not known."""
@@ -47,13 +47,16 @@ class Place(Protocol):
         """Names of the folders beside the files, as of the last listing."""
 
     def list_folder(self, folder: str, after: str = "") -> Mapping[str, int]:
-        """Sizes of the files in one of the `folders`, past the name `after`, by `FOLDER/FILE`. Other methods take these."""
+        """Return the sizes of the files in `folder` that sort after `after`.
+
+        The keys are `FOLDER/FILE`, which the other methods accept as names.
+        """
 
     def read(self, name: str) -> bytes:
         """Content of a small file; b"" if it does not exist."""
 
     def head(self, name: str, count: int) -> bytes:
-        """Read the first bytes of a file that has at least so many."""
+        """Read the first `count` bytes of a file that is at least that long."""
 
     def write(self, name: str, data: bytes) -> None:
         """Write or replace a small file."""
@@ -65,10 +68,10 @@ class Place(Protocol):
         """Store up to 500 GiB in bounded memory. If `pieces` raises, nothing is stored, and its exception passes unchanged."""
 
     def presign(self, name: str, seconds: int) -> Secret | None:
-        """Return a URL from which anybody can GET what `pieces` yields, for at most so long; None if there is none."""
+        """Return a URL from which anyone can download the file for at most `seconds`, or None if there is no such URL."""
 
     def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
-        """Yield a large file in chunks; with the ID of a listed `version`, that one."""
+        """Yield a large file in chunks. `version` selects a listed version by its ID."""
 
     def delete(self, name: str) -> None:
         """Remove a file if it exists."""

@@ -27,7 +27,10 @@ _PIECE = 1 << 20  # bytes
 
 
 class FolderPlace:
-    """A directory with mode 0700, created if missing. Files are written atomically. `own` = inside sloth's data directory."""
+    """A backup location in a directory with mode 0700, which is created if missing. Files are written atomically.
+
+    `own` is true if the directory is inside sloth's data directory.
+    """
 
     def __init__(self, folder: Path, *, own: bool = False) -> None:
         self.folder = folder
@@ -37,7 +40,7 @@ class FolderPlace:
 
     @property
     def address(self) -> str:
-        """`file:///…`"""
+        """The directory's address, as `file:///…`."""
         return f"file://{self.folder}"
 
     def names(self) -> list[str]:
@@ -64,7 +67,7 @@ class FolderPlace:
         return {}
 
     def version(self, name: str) -> str:
-        """The time of the last change. Unlike that of the content, nobody can set it back."""
+        """Return the file's ctime. Unlike the modification time, the ctime cannot be set back."""
         with explain_read_errors(self.folder):
             try:
                 return str((self.folder / name).stat().st_ctime_ns)
@@ -129,7 +132,10 @@ class FolderPlace:
 
 
 class BucketPlace:
-    """A folder in a bucket. Objects appear only when they are complete. The versions of `seen.earlier` stand for their files."""
+    """A backup location in a bucket. Objects appear only when they are complete.
+
+    A version in `seen.earlier` is read instead of the current file.
+    """
 
     def __init__(self, store: ObjectStore) -> None:
         self._store = store
@@ -143,7 +149,7 @@ class BucketPlace:
 
     @property
     def address(self) -> str:
-        """`s3://BUCKET/PREFIX`"""
+        """The location's address, as `s3://BUCKET/PREFIX`."""
         return self._store.at("")
 
     def names(self) -> list[str]:
@@ -168,7 +174,10 @@ class BucketPlace:
         return {f"{folder}/{name}": size for name, size in self._store.sizes_after(folder, after).items()}
 
     def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
-        """List them. Raises StoreOutage. A refusal only warns: a key that can read the current files must restore them."""
+        """List the versions of the files whose names begin with `start`. Raises StoreOutage.
+
+        A denied request only warns, because a key that can read the current files must be able to restore them.
+        """
         from sloth.object_store.versioning import NoVersioning, StoreOutage
 
         try:

@@ -34,7 +34,10 @@ def list_key_ids(client: Client) -> list[str]:
 
 
 def replace_all_but(valid: Collection[str], client: Client) -> dict[str, str]:
-    """Replace the keys that have other IDs. Map `NAMESPACE/NAME` of their Secrets to the API's refusal, or to "" for success."""
+    """Replace the keys whose IDs are not in `valid`.
+
+    Return a map from each Secret's `NAMESPACE/NAME` to the API's error, or to "" for success.
+    """
     from sloth.kube import ApiError  # loads the Kubernetes client
 
     results = {}
@@ -81,7 +84,7 @@ def _read_public_parts(secret: Object) -> dict[str, str]:
 
 
 def _parse_parts(text: str | bytes) -> dict[str, str]:
-    """Return nothing for a text that is no key, because a tenant's Secret must not stop the restore."""
+    """Return the public parts of a JWK, or nothing if `text` is not a key. A tenant's Secret must not stop the restore."""
     try:
         key = json.loads(text)
         return {part: str(key[part]) for part in _PUBLIC_PARTS}

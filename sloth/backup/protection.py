@@ -1,4 +1,4 @@
-"""What keeps the key of the nodes from destroying backups, and the command that adds what is missing."""
+"""Checks whether the nodes' access key can destroy backups, and names the command that adds the missing protection."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _R2 = ".r2.cloudflarestorage.com"
 
 
 def _may_lock_state_out(bucket: StateUrl, state: str | None) -> bool:
-    """Tell whether versioning endangers the state at that address; None = the address is not known."""
+    """Return whether bucket versioning could lock sloth out of the state at `state`. None means that the address is unknown."""
     # Ceph refuses conditional writes in a versioned bucket. That cannot be tried first: versioning can only be suspended again.
     if state == "" or not bucket.is_s3_outside_aws():
         return False
@@ -28,7 +28,7 @@ def _may_lock_state_out(bucket: StateUrl, state: str | None) -> bool:
 
 
 def describe_open_bucket(backup: BackupSpec, state: str | None = None) -> tuple[str, str]:
-    """Give a sentence and a command for a bucket without versions."""
+    """Return a warning and a suggested command for a bucket without versioning."""
     if _R2 in backup.to:
         return "the key of the nodes can overwrite backups that no bucket lock of R2 covers", EXPLAIN
     summary = "the key of the nodes can overwrite backups, and the bucket keeps no old versions"
@@ -38,7 +38,7 @@ def describe_open_bucket(backup: BackupSpec, state: str | None = None) -> tuple[
 
 
 def list_risks(place: Place, backup: BackupSpec, state: str) -> list[str]:
-    """List the warnings for whoever is about to give nodes the key."""
+    """List the warnings to show before the nodes receive the bucket's access key."""
     risks = [] if backup.node_access_key else [f"{SHARED_KEY}: {EXPLAIN}"]
     versioning = place.versioning if isinstance(place, BucketPlace) else None
     # At AWS the key's policy is enough, which only the probe of the nodes can tell.
@@ -55,7 +55,10 @@ def list_risks(place: Place, backup: BackupSpec, state: str) -> list[str]:
 
 
 def enable_versioning(place: Place, state: str = "") -> None:
-    """Turn on the versioning of the place's whole bucket, unless that endangers the `state`. Raises UsageError, StateError."""
+    """Enable versioning for the backup location's whole bucket, unless that endangers the `state`.
+
+    Raises UsageError or StateError.
+    """
     if not isinstance(place, BucketPlace) or place.versioning is None:
         summary = f"{place.address} is no S3 bucket, so sloth cannot turn on its versioning"
         raise UsageError("backup/schedule-place", summary, where="spec.backup.to", hint="sloth explain spec.backup.to")

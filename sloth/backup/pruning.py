@@ -1,4 +1,4 @@
-"""Decides which backups `prune` keeps, and reads those that it relies on before others go."""
+"""Decides which backups `prune` keeps, and verifies the kept backups that it relies on before others are deleted."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ class StoredFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Pruning:
-    """What stays and goes. Superseded and unreadable backups, and those with a damaged snapshot, are in no list, and stay."""
+    """The backups to keep and to delete.
+
+    Superseded backups, unreadable backups and backups with a damaged snapshot are in no list, and are kept.
+    """
 
     kept: Sequence[str]
     going: Sequence[str]
@@ -55,7 +58,10 @@ def plan_pruning(
     *,
     range_starts: Collection[str] = (),
 ) -> Pruning:
-    """Apply the policy to rows, newest first. The last copies of volumes that fit a pattern of `forget` may go."""
+    """Apply the retention `policy` to `rows`, which are newest first.
+
+    The last backups of volumes that match a pattern in `forget` may be deleted.
+    """
     all_rows = rows
     rows = [row for row in rows if not row.superseded and not row.unread_files]
     usable = {row.name: row.taken for row in rows if not row.problem}
@@ -111,7 +117,7 @@ def plan_pruning(
 def spare_displaced(
     plan: Pruning, rows: Sequence[Row], record: Record, policy: Mapping[str, int], now: float, *, forget: Sequence[str] = ()
 ) -> Pruning:
-    """Also keep what a flood of backups may have displaced, for runs in which nobody reads the list.
+    """Also keep the backups that a flood of new backups may have displaced. This protects unattended runs.
 
     A node can sign any number of backups with any time, but it can add neither manual ones nor runs of the schedule.
     """
@@ -125,7 +131,10 @@ def spare_displaced(
 
 
 def spare_earlier_keys(plan: Pruning, rows: Sequence[Row], record: Record) -> Pruning:
-    """Also keep the backups of earlier keys: until the next export, no others may open without this machine."""
+    """Also keep the backups that use earlier keys.
+
+    Until the next export, they may be the only backups that can be decrypted without this machine.
+    """
     earlier = {fingerprint(keys.certificate) for keys in keyring(record)[1:]}
     spared = {row.name for row in rows if row.manifest and row.manifest.sealed_for in earlier} & set(plan.going)
     going = sorted(set(plan.going) - spared)
@@ -133,7 +142,7 @@ def spare_earlier_keys(plan: Pruning, rows: Sequence[Row], record: Record) -> Pr
 
 
 def _keep_scheduled_runs(rows: Sequence[Row], policy: Mapping[str, int], schedule: str, now: float) -> set[str]:
-    """Apply the policy to the runs of the schedule, and keep all that nodes have stored from such a run until the next."""
+    """Apply the policy to the schedule's runs, and keep every backup that nodes stored between a kept run and the next run."""
     if not schedule:
         return set()
     rows = [row for row in rows if not row.superseded and row.state in ("whole", "partial")]
@@ -146,7 +155,7 @@ def _keep_scheduled_runs(rows: Sequence[Row], policy: Mapping[str, int], schedul
 
 
 def find_damage(place: Place, file: StoredFile, record: Record) -> str:
-    """Read a file on this machine without storing it. Returns what is wrong with it, or "". Raises StateError."""
+    """Verify a backup file on this machine without storing it. Return the problem, or "". Raises StateError."""
     key = require_private_key(keyring(record), file.manifest.sealed_for, f"read {file.title}")
     try:
         check_pieces(place.pieces(file.name), sha256=file.sha256, key=key, title=file.title)
@@ -156,7 +165,7 @@ def find_damage(place: Place, file: StoredFile, record: Record) -> str:
 
 
 def _find_last_copies(best: Sequence[StoredCopy], kept: Collection[str]) -> dict[str, list[str]]:
-    """Map the backups that the policy does not keep to the volumes of which they have the best copy."""
+    """Map each backup that the policy does not keep to the volumes for which it holds the best volume backup."""
     last_copies: dict[str, list[str]] = {}
     for stored in best:
         if stored.manifest.name not in kept:
@@ -165,7 +174,7 @@ def _find_last_copies(best: Sequence[StoredCopy], kept: Collection[str]) -> dict
 
 
 def _find_bases(rows: Sequence[Row], going: set[str]) -> set[str]:
-    """Find those among `going` that the other backups rely on."""
+    """Find the backups in `going` on which the remaining backups depend."""
     return going & find_needed(rows, (row.name for row in rows if row.name not in going))
 
 
@@ -179,7 +188,7 @@ def _times(rows: Sequence[Row]) -> dict[str, int]:
 
 
 def _list_histories(rows: Sequence[Row], forget: Sequence[str]) -> list[list[StoredCopy]]:
-    """List the good copies of each volume. A claim that was created again has another volume, with other data."""
+    """Group the intact volume backups by volume. A recreated PVC has another volume, with other data."""
     histories: dict[tuple[str, str], list[StoredCopy]] = {}
     for stored in good_copies(rows):
         histories.setdefault((stored.copy.id, stored.copy.volume), []).append(stored)
@@ -187,7 +196,7 @@ def _list_histories(rows: Sequence[Row], forget: Sequence[str]) -> list[list[Sto
 
 
 def _find_current(rows: Sequence[Row]) -> Callable[[StoredCopy], bool]:
-    """Make a test of whether backups still ask for a volume: the newest that asked for all of them, or a later one."""
+    """Return a test of whether a volume is still backed up: by the newest backup that covers all volumes, or by a later one."""
     copied: set[tuple[str, str]] = set()
     missing: set[str] = set()
     for row in rows:
@@ -199,7 +208,7 @@ def _find_current(rows: Sequence[Row]) -> Callable[[StoredCopy], bool]:
 
 
 def _choose_best(history: Sequence[StoredCopy]) -> list[StoredCopy]:
-    """Choose the newest copy, the newest during which no file changed, and older ones with far more data."""
+    """Choose the newest volume backup, the newest during which no file changed, and older backups with far more data."""
     quiet = next((stored for stored in history if not stored.copy.in_use), history[0])
     best = [history[0]]
     for stored in history:

@@ -42,7 +42,7 @@ _NEWEST = 24  # backups among which one is looked for that asked for volumes and
 
 @dataclass(frozen=True)
 class Room:
-    """Bytes of the file system of a folder. A bucket does not tell its limit."""
+    """The free and total bytes of a directory's file system. A bucket does not report its limit."""
 
     free: int
     total: int
@@ -50,7 +50,7 @@ class Room:
 
 @dataclass(frozen=True)
 class Recent:
-    """Some backups, newest first: at least the newest, the newest whole one, and the newest with volumes."""
+    """The recent backups, newest first: at least the newest, the newest complete backup, and the newest with volumes."""
 
     rows: Sequence[Row] = ()
     problem: str = ""  # why the place could not be read
@@ -70,23 +70,23 @@ class Recent:
 
     @property
     def largest_size(self) -> int:
-        """Bytes of the largest current backup, with its bases: the next one may be a full copy."""
+        """The bytes of the largest current backup with the full backups that it needs. The next backup may be a full backup."""
         manifests = [row.contents for row in self.current if row.contents]
         return max((each.archive_size + sum(copy.total_size for copy in each.volumes) for each in manifests), default=0)
 
     @property
     def current(self) -> list[Row]:
-        """The backups that a restore depends on: the newest, and the newest that asked for all volumes."""
+        """The backups that a restore depends on: the newest backup, and the newest backup that covers all volumes."""
         with_volumes = [row for row in self.rows if _covers_volumes(row)]
         return list({row.name: row for row in [*self.rows[:1], *with_volumes[:1]]}.values())
 
     @property
     def last_whole(self) -> int:
-        """When the newest whole backup was taken; 0 if there is none."""
+        """The time of the newest complete backup, or 0 if there is none."""
         return next((row.taken for row in self.rows if row.state == "whole"), 0)
 
     def copied_at(self, volume: str) -> int:
-        """When the newest good copy of a PersistentVolume was taken; 0 if there is none."""
+        """Return the time of the newest intact backup of a PersistentVolume, or 0 if there is none."""
         return next((stored.copy.taken for stored in good_copies(self.rows) if stored.copy.volume == volume), 0)
 
 
@@ -99,7 +99,7 @@ def read_recent(
     *,
     listings: Sequence[tuple[str, str]] = (),
 ) -> Recent:
-    """Read as many backups as it takes, also to find a good copy of each of these PersistentVolumes.
+    """Read the newest backups, and as many more as are needed to find an intact backup of each PersistentVolume in `volumes`.
 
     `sent` are backups that nodes say they have uploaded. `listings` has each node's list of the backups on its own disk.
     """
@@ -133,7 +133,7 @@ def read_recent(
 
 
 def summarize(record: Record, recent: Recent, now: float) -> dict[str, Any] | None:
-    """Complete the record's summary with the newest backup at the place, which may be a scheduled one, and its state."""
+    """Add the newest backup at the backup location, which may be a scheduled backup, and its status to the state's summary."""
     known = summary(record, now)
     drill = last_drill(record)
     more = {"drill": asdict(drill) if drill else None, "stored": recent.stored, "free": recent.room.free if recent.room else None}
@@ -151,7 +151,7 @@ def summarize(record: Record, recent: Recent, now: float) -> dict[str, Any] | No
 def _read_into(
     read: list[Row], place: Place, spec: ClusterSpec, record: Record, volumes: set[str], *, sent: Sequence[str]
 ) -> Recent:
-    """Read the place, and show the progress in `read`. Raises SlothError."""
+    """Read the recent backups from the backup location, and append each to `read` to show progress. Raises SlothError."""
     require_mounted(place, spec.name, record)
     files = place.sizes()
     names = manifests_in(files, spec.name)
@@ -200,7 +200,7 @@ def _read_into(
 
 
 def _read_unchecked(read: list[Row], place: Place, record: Record, files: Mapping[str, int], lineages: Lineages) -> None:
-    """Add the backups whose files have changed, and the newest of those that this machine has never read."""
+    """Add to `read` the backups whose files have changed, and the newest backups that this machine has never read."""
     done = {row.name for row in read}
     names = [name for name in manifests_in(files, record.cluster) if name not in done]
     unseen = [name for name in names if not place.seen.get("sound", name + MANIFEST)][:_NEWEST]

@@ -1,4 +1,4 @@
-"""Backup data in the record: keys, verification results, and an unfinished restore."""
+"""Reads and updates the backup entries in the state: keys, verification results, and an unfinished restore."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _REVISION_GAP = 1_000_000_000  # more than a cluster is expected to write after 
 
 @dataclass(frozen=True, kw_only=True)
 class Keys:
-    """`key` decrypts data for `certificate`, and the control plane signs with `signing_key`. All PEM."""
+    """A set of backup keys in PEM. `key` decrypts data for `certificate`, and the control plane signs with `signing_key`."""
 
     certificate: str
     key: Secret | None  # None: from a state replica of an earlier release, or from one that was stored during a rotation
@@ -34,7 +34,7 @@ class Keys:
     vouches_for: frozenset[str] = field(default=frozenset(), compare=False)  # see sloth.backup.rotation
 
     def require_key(self, purpose: str = "open a backup") -> Secret:
-        """Raises StateError."""
+        """Return the private key. Raises StateError if this computer does not have the key."""
         if self.key is None:
             raise explain_missing_key(purpose)
         return self.key
@@ -52,7 +52,10 @@ class Restoring:
 
     @property
     def id(self) -> str:
-        """Distinguishes this restore from an earlier one of the same backup. Written to the node when its part is done."""
+        """An ID that distinguishes this restore from an earlier restore of the same backup.
+
+        It is written to a node when that node's part is done.
+        """
         return f"{self.name}/{self.begun}"
 
 
@@ -72,7 +75,7 @@ def keys_of(record: Record) -> Keys | None:
 
 
 def keyring(record: Record) -> tuple[Keys, ...]:
-    """All keys that decrypt backups of this cluster: the current ones, then replaced ones and those of replaced records."""
+    """Return all keys that decrypt this cluster's backups: the current keys, then replaced keys and keys from replaced states."""
     stored = [record.backup.get("keys"), *record.backup.get("older", ())]
     ring = [Keys(**values) for values in stored if values]
     if vouched := record.backup.get("vouched"):
@@ -104,7 +107,7 @@ def without_private_keys(record: Record) -> Record:
 
 
 def is_vouched(digest: str, signer: str, ring: Sequence[Keys]) -> bool:
-    """Tell whether the key with the fingerprint `signer` counts for the file with this digest or seal."""
+    """Return whether the key with the fingerprint `signer` is trusted for the file with this digest or seal."""
     is_replaced = any(signer in list_replaced(keys.certificate) for keys in ring)
     return not is_replaced or any(digest in keys.vouches_for for keys in ring)
 
@@ -123,13 +126,13 @@ def unfinished_restore(record: Record) -> Restoring | None:
 
 
 def proof(record: Record, kind: str) -> Proof | None:
-    """Last result of a kind: `verified`, `restored`."""
+    """Return the last result of `kind`, which is `verified` or `restored`, or None."""
     values: Mapping[str, Any] | None = record.backup.get(kind)
     return Proof(**values) if values else None
 
 
 def is_unchecked_import(record: Record) -> bool:
-    """Whether the record was imported without a run history. A restore makes the cluster as the record says."""
+    """Return whether the state was imported without a run history. A later restore makes the cluster match the state."""
     restored = proof(record, "restored")
     return record.imported_at > (restored.at if restored else 0)
 
@@ -139,7 +142,10 @@ def with_keys(record: Record, keys: Keys) -> Record:
 
 
 def with_keyring(record: Record, others: Iterable[Keys]) -> Record:
-    """Add these keys for decryption. If there were none, the first becomes the current one; else only its successor does."""
+    """Add `others` to the keys for decryption.
+
+    The first key becomes the current key if the state had none; otherwise only a successor of the current key does.
+    """
     have = keyring(record)
     merged: dict[str, Keys] = {}
     for keys in (*have, *others):
@@ -153,7 +159,7 @@ def with_keyring(record: Record, others: Iterable[Keys]) -> Record:
 
 
 def record_after_delete(record: Record) -> Record | None:
-    """What to keep of a deleted cluster: the backup keys, and the spec, which has their location.
+    """Return the state to keep after a cluster is deleted: the backup keys, and the spec, which has the backup location.
 
     None if it never had a backup, or if only other computers can open them: a new cluster must not encrypt for those.
     """
@@ -177,7 +183,7 @@ def list_predecessors(record: Record) -> list[str]:
 
 
 def full_history(record: Record) -> RunHistory:
-    """Return the history with the runs of those predecessors, so that `down` outdates no export."""
+    """Return the run history including the runs of deleted predecessor clusters, so that `down` makes no export outdated."""
     return replace(record.history, ids=(*record.backup.get("deleted", {}).get("runs", ()), *record.history.ids))
 
 
@@ -204,12 +210,12 @@ def with_restored(record: Record, what: Proof, passed: Iterable[str] | None) -> 
 
 
 def with_tried(record: Record, name: str, younger: Iterable[str]) -> Record:
-    """Record which backup a restore tries, and the newer ones, such as that which it has made first."""
+    """Record which backup a restore is attempting, and the newer backups, such as the backup that the restore created first."""
     return _with(record, tried={"name": name, "younger": sorted(younger)})
 
 
 def tried_instead(record: Record, newest: str) -> str:
-    """Return the backup that a failed restore preferred to this one, or ""."""
+    """Return the backup that a failed restore chose instead of `newest`, or ""."""
     tried: Mapping[str, Any] | None = record.backup.get("tried")
     return str(tried["name"]) if tried and newest in tried["younger"] else ""
 
@@ -230,7 +236,7 @@ def revision_bump(record: Record) -> int:
 
 
 def passed_over(record: Record) -> frozenset[str] | None:
-    """Backups whose data the last restore discarded. None: unknown."""
+    """Return the backups whose data the last restore discarded, or None if that is unknown."""
     noted: Mapping[str, list[str]] | None = record.backup.get("passed")
     return frozenset(noted["names"]) if noted else None
 
@@ -253,12 +259,12 @@ def place_used(record: Record) -> str:
 
 
 def with_inventory_at(record: Record, address: str) -> Record:
-    """Record that this place has a sealed inventory, so that every machine misses it."""
+    """Record that the backup location has a sealed inventory, so that every machine notices if the inventory goes missing."""
     return _with(record, inventory=address)
 
 
 def other_place(record: Record, address: str) -> str:
-    """Last location of backups if it is not this one; else ""."""
+    """Return the last used backup location if it differs from `address`, or else ""."""
     return "" if place_used(record) == address else place_used(record)
 
 
@@ -299,7 +305,9 @@ def _with(record: Record, **changes: Mapping[str, Any] | list[Any] | str) -> Rec
 
 
 def summary(record: Record, now: float) -> dict[str, Any] | None:
-    """For `sloth status`: age of the newest backup from this machine, last verification and restore. None = nothing.
+    """Summarize the newest backup from this machine, the last verification and the last restore for `sloth status`.
+
+    Return None if there is none of these.
 
     Times in seconds: `age` is None if the backup's time is in the future; `rpo` = how much newer the replaced data was than the
     backup; `rto` = duration of that restore.
@@ -322,5 +330,5 @@ _APART = 600  # seconds by which clocks may differ
 
 
 def dated_in_future(taken: Mapping[str, int], now: float) -> set[str]:
-    """Backups with a time in the future, which is therefore unreliable."""
+    """Return the backups whose time is in the future, and therefore unreliable."""
     return {name for name, at in taken.items() if at > now + _APART}

@@ -12,7 +12,9 @@ _MONDAY = 4 * DAY  # the Unix epoch was a Thursday; weeks begin on Monday, as in
 
 
 def keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str, int]) -> set[str]:
-    """Names of the backups to keep. `taken`: name -> Unix seconds; `policy`: numbers for `last`, `hourly`, `daily`, `weekly`.
+    """Return the names of the backups to keep.
+
+    `taken` maps names to Unix seconds, and `policy` has counts for `last`, `hourly`, `daily` and `weekly`.
 
     Always includes the newest backup and the newest verified one. With an empty `policy`, all are kept.
     """
@@ -28,7 +30,7 @@ def keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str,
 
 
 def week_of(seconds: int) -> int:
-    """Number the week of a time, as `backup.sh` does for bases."""
+    """Return the week number of a Unix time, as `backup.sh` computes it for full backups."""
     return (seconds - _MONDAY) // WEEK
 
 
@@ -37,7 +39,7 @@ def policy_of(wanted: KeepSpec) -> dict[str, int]:
 
 
 def later_than_dated(taken: Mapping[str, int], revision: Mapping[str, int]) -> set[str]:
-    """Backups with a later etcd revision than a newer backup.
+    """Return the backups that have a later etcd revision than a newer backup.
 
     A node's clock was wrong, or the newer one is from a recreated cluster. Either way its time is no reason to delete it.
     """

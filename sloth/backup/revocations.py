@@ -16,7 +16,7 @@ _PLANNED, _DUE = "revocations", "rotations_due"
 
 @dataclass(frozen=True, kw_only=True)
 class Revocations:
-    """What was found before a restore replaced the data."""
+    """The revocations to repeat after a restore, as determined before the restore replaced the data."""
 
     restore: str = ""  # the ID of the restore; "" for a survivor, whose data is current
     rotations: Sequence[str] = ()

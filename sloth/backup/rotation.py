@@ -1,4 +1,4 @@
-"""Replaces the backup key in a record.
+"""Replaces the backup key in the state.
 
 Whoever has a replaced key can still sign and seal with it. So the new key vouches for the files that exist at the rotation,
 and a replaced key counts only for those.
@@ -22,7 +22,7 @@ from sloth.model.record import Record
 
 
 def list_trusted(place: Place, record: Record) -> set[str]:
-    """List the digests of the manifests, and the seals of the other files, that count now. Raises SlothError."""
+    """List the digests of the manifests, and the seals of the other files, that are currently trusted. Raises SlothError."""
     rows = catalogue(place, record.cluster, record)
     if problem := describe_newer_key(rows):  # this record cannot tell what its key has signed since
         raise KubernetesError("backup/key-replaced", problem, where=place.address, hint="sloth explain backup/key-replaced")
@@ -37,15 +37,15 @@ def list_trusted(place: Place, record: Record) -> set[str]:
 
 
 def describe_newer_key(rows: Sequence[Row]) -> str:
-    """Give a sentence if a backup shows that another record has replaced this record's key, or else ""."""
+    """Return a message if a backup shows that another copy of the state has replaced this state's key, or else ""."""
     return next((row.problem for row in rows if row.has_newer_key), "")
 
 
 def make_successor(record: Record, trusted: Iterable[str] = ()) -> Keys:
-    """Make keys that replace all of the record's."""
+    """Generate keys that replace all backup keys in the state."""
     return replace(make_keys(record.cluster, replacing=keyring(record)), vouches_for=frozenset(trusted))
 
 
 def with_successor(record: Record, keys: Keys) -> Record:
-    """Make these keys the current ones. Each node counts as having missed them until it has them."""
+    """Make `keys` the current backup keys. Each node is marked as having missed the new keys until it receives them."""
     return with_missed(with_keyring(record, [keys]), record.nodes, BACKUP_KEY)

@@ -1,4 +1,4 @@
-"""Finds out whether a node can store a manual backup by itself, and starts its job accordingly."""
+"""Determines whether a node can upload a manual backup directly, and starts the node's backup job accordingly."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _AS_SCHEDULED = Sending(f'exec sh {SEND} "$@"\n')
 
 @dataclass(frozen=True)
 class Route:
-    """The way to try from a node to the place, or the `obstacle` that leaves none."""
+    """How a node may upload directly to the backup location, or the `obstacle` that prevents a direct upload."""
 
     sending: Sending | None = None
     probe: str = ""  # the file for the sender's `--check`
@@ -33,7 +33,7 @@ class Route:
 
 @contextmanager
 def offer_route(spec: ClusterSpec, record: Record, place: Place) -> Iterator[Route]:
-    """Yield the route, which a node can check until the block ends. Raises StateError."""
+    """Yield the upload route, which a node can test until the block ends. Raises StateError."""
     mark(place)
     route = _find_route(spec, record)
     if route.sending is None or not spec.backup.to.startswith("file:"):
@@ -49,7 +49,7 @@ def offer_route(spec: ClusterSpec, record: Record, place: Place) -> Iterator[Rou
 
 
 def check_route(route: Route) -> Script[str]:
-    """Return why the node does not reach the place; "" if it does."""
+    """Return why the node cannot reach the backup location, or "" if the node can."""
     if route.sending is None:
         return route.obstacle
     check = Do(
@@ -63,7 +63,10 @@ def check_route(route: Route) -> Script[str]:
 
 
 def start_steps(sending: Sending | None, addresses: Mapping[str, str]) -> list[Step]:
-    """Start the job for the volumes of these nodes. Without `sending`, it offers its copies to this machine."""
+    """Start the backup job for the volumes of the nodes in `addresses`.
+
+    Without `sending`, the job relays the volume backups through this machine.
+    """
     start = f"sh {MANUAL} start" if sending else f"sh {MANUAL} start relay"
     sending = sending or Sending(fill("send_relay.sh"))
     return [

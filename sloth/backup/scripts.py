@@ -45,7 +45,7 @@ _PLACE = re.compile(r"@([A-Z0-9]+)@")
 
 @dataclass(frozen=True, kw_only=True)
 class Origin:
-    """Cluster of a backup, and how the node reaches its etcd."""
+    """The cluster and node that a backup comes from, and how the node reaches its etcd."""
 
     cluster: str
     node: str
@@ -92,7 +92,10 @@ def send_to_folder(folder: str) -> str:
 
 
 def send_to_control_plane(spec: ClusterSpec) -> str:
-    """Script that keeps backups on a node's own disk, above the highest threshold at which a kubelet evicts pods."""
+    """Return the script that stores backups on a node's own disk.
+
+    The script keeps the free space above the highest threshold at which a kubelet evicts pods.
+    """
     from sloth.kube.workloads.quantity import quantity  # the package is slow to import
 
     percent = size = 0.0
@@ -151,7 +154,7 @@ def timer(on_calendar: str) -> str:
 
 @dataclass(frozen=True)
 class Sending:
-    """How a node stores a backup."""
+    """The script and credentials with which a node stores a backup."""
 
     program: str
     curl: Secret | None = None  # configuration of curl with the credentials; none for a folder

@@ -1,4 +1,4 @@
-"""Seals the files at a backup location that only somebody with the state may write.
+"""Authenticates with an HMAC, called a seal, the files at a backup location that only a holder of the state may write.
 
 A seal needs the private backup key. A computer without it writes none, and believes those that it finds: it can neither prune
 nor open that key's backups, so a false seal only misleads its lists.
@@ -22,12 +22,12 @@ _SNAPSHOT_FIELD = "snapshot_seal"
 
 
 def with_seal(values: Mapping[str, Any], file: str, keys: Keys) -> dict[str, Any]:
-    """Add the seal as one more field. Raises StateError."""
+    """Return `values` with their seal added as one more field. Raises StateError."""
     return {**values, _FIELD: _compute(values, file, keys.require_key(f"write {file}"))}
 
 
 def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
-    """Tell whether the owner of one of these keys has written these values into that file, before its key was replaced."""
+    """Return whether the owner of a key in `ring` wrote `values` into `file`, before that key was replaced."""
     seal = str(values.get(_FIELD))
     # Of a replaced key, only the seals that its successor lists are believed.
     makers = ring if any(seal in keys.vouches_for for keys in ring) else ring[:1]
@@ -37,7 +37,7 @@ def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> boo
 
 
 def read_seal(text: bytes, file: str, ring: Sequence[Keys]) -> str:
-    """Return the seal in the first line of a file if it counts, or else ""."""
+    """Return the seal in the first line of a file if the seal is valid, or else ""."""
     try:
         values = json.loads(text.partition(b"\n")[0])
         return str(values[_FIELD]) if is_sealed(values, file, ring) else ""
@@ -52,7 +52,7 @@ def _has_seal(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> boo
 
 
 def seal_manifest(text: bytes, name: str, keys: Keys) -> bytes:
-    """Mark a trusted manifest as stored by a command, and sign it again."""
+    """Mark a trusted manifest as stored by a sloth command rather than by a schedule, and sign the manifest again."""
     if keys.key is None:
         return text
     values = json.loads(split(text).line)
@@ -68,7 +68,7 @@ def seal_snapshot(manifest: Manifest, keys: Keys) -> dict[str, str]:
 
 
 def is_sealed_manifest(text: bytes, name: str, ring: Sequence[Keys]) -> bool:
-    """Tell whether a command has stored or ordered this trusted manifest."""
+    """Return whether a sloth command stored or requested this trusted manifest."""
     values = json.loads(split(text).line)
     snapshot = {"archive_sha256": values.get("archive_sha256"), _FIELD: values.get(_SNAPSHOT_FIELD)}
     if any(keys.key is None and fingerprint(keys.certificate) == split(text).manifest.sealed_for for keys in ring):

@@ -1,4 +1,4 @@
-"""Reads only the backups that can change a command's answer. The listing tells which those are."""
+"""Reads only the backups that can affect a command's result, and uses the file listing to select them."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _ALTERNATING = 3  # backups among which one of a former node shows, if that node
 
 
 class Search:
-    """Some backups of one listing. All methods raise StateError."""
+    """Reads backups from one listing on demand. All methods raise StateError."""
 
     def __init__(self, place: Place, cluster: str, record: Record, files: Mapping[str, int], lineages: Lineages) -> None:
         self.names = manifests_in(files, cluster)
@@ -41,7 +41,7 @@ class Search:
         return [self._rows[name] for name in sorted(self._rows, reverse=True)]
 
     def begin(self, named: str) -> Search:
-        """Read the newest backups, the named one, and enough to see whether all are of one cluster."""
+        """Read the newest backups, the `named` backup, and enough others to see whether all belong to one cluster."""
         for name in self.names if len(self.names) <= _FEW else self._ahead:
             self._read(name)
         self._read_until_usable(self.names)
@@ -55,13 +55,16 @@ class Search:
         return self
 
     def read_all(self) -> list[Row]:
-        """Read the other manifests too."""
+        """Read all remaining manifests, and return all backups."""
         for name in self.names:
             self._read(name, probes=False)
         return self.rows
 
     def find_copy(self, volume: Volume, failed: Collection[str] = (), moment: float | None = None) -> StoredCopy | None:
-        """Read back to the newest good copy that needs no `failed` file. With a `moment`, its log must begin by then."""
+        """Return the newest intact backup of `volume` that needs no file in `failed`.
+
+        If `moment` (a recovery target) is given, the backup's WAL must begin by then.
+        """
         for name in self._with_copies:
             if moment is not None and taken_at(name) > moment + _SKEW:
                 continue
@@ -73,7 +76,7 @@ class Search:
         return None
 
     def find_others(self, chosen: StoredCopy, volume: Volume) -> None:
-        """Read the older backups that the user may want instead: with far more data, or with the claim's earlier volume."""
+        """Read older backups that the user may prefer: backups with far more data, or with the PVC's previous volume."""
         older = [name for name in self._with_copies if name < chosen.manifest.name]
         self._find_fuller(chosen, older)
         if not volume.continues:
@@ -81,7 +84,7 @@ class Search:
             read_until_former(chosen.copy.as_volume(), sizes, lambda *words: [each.copy for each in self._list_copies(*words)])
 
     def _read_until_usable(self, names: Sequence[str]) -> None:
-        """Read back to a snapshot that can be restored, and to a backup that lists all volumes."""
+        """Read backups, newest first, until one has a restorable snapshot and one lists all volumes."""
         discarded = {*self._ahead, *(passed_over(self._record) or ())}
         has_snapshot = has_volumes = False
         for name in names:
@@ -95,7 +98,7 @@ class Search:
                 return
 
     def _has_several_histories(self) -> bool:
-        """Tell whether anything suggests another key, a copy of the cluster, or a restore whose note is lost."""
+        """Return whether anything suggests another key, a clone of the cluster, or a restore whose note is lost."""
         lineages, rows = self.lineages, self._rows.values()
         if lineages.unreadable or lineages.elsewhere or lineages.rivals or any(row.contents is None for row in rows):
             return True
@@ -103,7 +106,10 @@ class Search:
         return not seen <= lineages.named if lineages.known else len(seen) > 1
 
     def _find_fuller(self, chosen: StoredCopy, older: Sequence[str]) -> None:
-        """Read a backup only if it has another number of large files than those in which they were of other volumes."""
+        """Read `older` backups until one has far more data than `chosen`.
+
+        A backup is skipped if its number of large files equals that of a backup whose large files belonged to other volumes.
+        """
         copy = chosen.copy
         # Of a copy with four times the size, one file has at least half.
         limit = 2 * copy.total_size
@@ -138,7 +144,7 @@ class Search:
 def read_until_former(
     volume: Volume, sizes: Mapping[str, Sequence[int]], read: Callable[[str, Volume], Sequence[VolumeCopy]]
 ) -> None:
-    """Read back to the claim's earlier volume. `sizes` has those of each backup's copies, newest first."""
+    """Read older backups until one has the PVC's previous volume. `sizes` has each backup's volume file sizes, newest first."""
     names = list(sizes)
 
     def is_earlier(name: str) -> bool:

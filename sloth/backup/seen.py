@@ -1,4 +1,4 @@
-"""What this machine has seen at a place of backups. Nodes can write to the place, but not here.
+"""Remembers what this machine has seen at a backup location. Nodes can write to the location, but not to this cache.
 
 The file is no part of the record, because `status` and `list` take no lock. Lines are appended, so runs can share it.
 """
@@ -27,7 +27,7 @@ _SPARE_LINES = 1000  # outdated ones, before the file is written again
 
 
 class Seen:
-    """Values by kind and name. Without a `path`, or unless `saves`, new ones last only for this run."""
+    """A local cache of values by kind and name. Without `path`, or if `saves` is false, new values last only for this run."""
 
     def __init__(self, path: Path | None = None, *, saves: bool = True) -> None:
         self._path = path
@@ -42,7 +42,7 @@ class Seen:
         self.lacks_versions = False  # the bucket has refused this run their list
 
     def without_saving(self) -> Seen:
-        """Return the same values, for a run that must not add to them."""
+        """Return a view of the same values that saves nothing, for a run that must not add to the cache."""
         return Seen(self._path, saves=False)
 
     def get(self, kind: Kind, name: str) -> str:
@@ -50,11 +50,11 @@ class Seen:
         return self._values.get((kind, name)) or (self.inherited or {}).get((kind, name), "")
 
     def list_all(self, kind: Kind) -> Mapping[str, str]:
-        """Map names to values."""
+        """Return all values of `kind`, by name."""
         return {name: value for (of, name), value in {**(self.inherited or {}), **self._values}.items() if of == kind and value}
 
     def put(self, kind: Kind, name: str, value: str) -> None:
-        """Remember a value; "" forgets it. A home that cannot be written must not stop a restore."""
+        """Remember a value; "" deletes it. Write errors are ignored, because a read-only home must not stop a restore."""
         if self._values.get((kind, name), "") == value:
             return
         self._values[kind, name] = value
@@ -82,7 +82,7 @@ class Seen:
 
 
 def locate_seen(root: Path, cluster: str, address: str) -> Path:
-    """Return the file for a cluster and a place, in sloth's data directory."""
+    """Return the path of the cache file for a cluster and a backup location, in sloth's data directory."""
     return root / "seen" / f"{cluster}-{hashlib.sha256(address.encode()).hexdigest()[:16]}.jsonl"
 
 

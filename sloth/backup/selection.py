@@ -22,7 +22,7 @@ def scheduled_volumes(backup: BackupSpec) -> BackupVolumesSpec | None:
 
 
 def matches(volume_id: str, patterns: Iterable[str]) -> bool:
-    """Tell whether a pattern fits; `*` stands for any text."""
+    """Return whether `volume_id` matches any of `patterns`, in which `*` stands for any text."""
     return any(re.match(write_regex(pattern), volume_id) for pattern in patterns)
 
 
@@ -31,12 +31,12 @@ def is_selected(volume_id: str, wanted: BackupVolumesSpec) -> bool:
 
 
 def list_required(wanted: BackupVolumesSpec) -> list[str]:
-    """List the claims that are named without `*`. A backup that lacks one is partial, so that a typing error shows."""
+    """List the PVCs that are named without `*`. A backup that lacks such a PVC is partial, so that a typo is noticed."""
     return [name for name in dict.fromkeys(wanted.include) if "*" not in name and is_selected(name, wanted)]
 
 
 def describe_idle_hooks(claims: Sequence[str], wanted: BackupVolumesSpec) -> list[str]:
-    """Give a sentence for each pattern of a hook that fits no claim. A claim that the selection leaves out still counts."""
+    """Return a warning for each hook pattern that matches no PVC. A PVC that the selection excludes still counts as a match."""
     patterns = dict.fromkeys(pattern for hook in wanted.hooks for pattern in hook.claims)
     idle = [pattern for pattern in patterns if not any(matches(claim, [pattern]) for claim in claims)]
     return [f"no backup hook runs for `{pattern}`, which fits no PVC that can be copied" for pattern in idle]
@@ -64,5 +64,5 @@ def _build_postgres_hook() -> BackupHook:
 
 
 def write_regex(pattern: str) -> str:
-    """Translate a pattern for programs that run in the cluster."""
+    """Translate a `*` pattern to a regular expression, for programs that run in the cluster."""
     return "^" + ".*".join(re.escape(part) for part in pattern.split("*")) + "$"

@@ -1,4 +1,7 @@
-"""Judges a backup by all of its files: whole, partial, damaged or unknown. Every command takes its answer from here."""
+"""Rates a backup from all of its files as `whole` (complete), `partial`, `damaged` or `unknown`.
+
+Every command uses this rating.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ STATES: tuple[State, ...] = ("whole", "partial", "damaged", "unknown")
 
 @dataclass(frozen=True, kw_only=True)
 class StoredCopy:
-    """The copy of one volume in a backup. It can be restored unless it has a `problem`, whatever the backup's state."""
+    """The backup of one volume. It can be restored unless it has a `problem`, whatever the status of the entire backup."""
 
     manifest: Manifest
     copy: VolumeCopy
@@ -47,17 +50,17 @@ class StoredCopy:
 
     @property
     def method(self) -> str:
-        """How its workload was prepared: `stop`, `command`, `pause`, or `live` for not at all."""
+        """How the workload was prepared for the backup: `stop`, `command`, `pause`, or `live` for no preparation."""
         return self.manifest.volume_methods.get(self.copy.id, "pause" if self.copy.paused else "live")
 
     @property
     def is_consistent(self) -> bool:
-        """Whether the files are of one moment. A hook's dump is consistent, whatever else changes."""
+        """Whether the files are from one point in time. A hook's dump is consistent even if other files change."""
         return not self.copy.in_use or self.method == "command"
 
     @property
     def notes(self) -> list[str]:
-        """Sentences for whoever relies on it."""
+        """The warnings for a user who relies on this volume backup."""
         notes = []
         if not self.is_consistent:
             notes.append(f"files of {self.copy.title} changed while they were read")
@@ -99,14 +102,17 @@ class Row:
         return list(filter(None, [self.unread, *(stored.unread for stored in self.copies)]))
 
     def find_unread_copy(self, volume: Volume | None = None) -> Unread | None:
-        """Find an unread file that may have the data of this volume, or of any."""
+        """Find an unreadable file that may hold the data of `volume`, or of any volume if `volume` is None."""
         if self.has_unlisted_copies:
             return self.unread
         return next((each.unread for each in self.copies if each.unread and (volume is None or each.copy.is_of(volume))), None)
 
     @property
     def state(self) -> State:
-        """`damaged`: a file is not as it was made. `partial`: something that was asked for failed when it was made."""
+        """The backup's status. `damaged`: a file changed after the backup.
+
+        `partial`: a requested part failed during the backup.
+        """
         if self.damage:
             return "damaged"
         if self.unread_files:
@@ -115,7 +121,10 @@ class Row:
 
     @property
     def shown_state(self) -> str:
-        """The state for people, who may delete what is called damaged: without its key it may be another cluster's."""
+        """The status to show to users, who may delete a backup that is called damaged.
+
+        A backup whose key is missing may belong to another cluster, so it is shown as `unknown`.
+        """
         return "unknown" if self.lacks_key else self.state
 
     @property
@@ -126,7 +135,7 @@ class Row:
 
     @property
     def base_backups(self) -> set[str]:
-        """The backups with the bases of its differences."""
+        """The backups that hold the full backups on which this backup's differential backups depend."""
         return {backup_of_volume(stored.copy.base.file) for stored in self.copies if stored.copy.base}
 
     @property
@@ -136,7 +145,7 @@ class Row:
 
     @property
     def reasons(self) -> list[str]:
-        """Sentences that say why it is not whole."""
+        """The messages that explain why the backup is not complete."""
         changed = {stored.copy.id: "files changed while they were read" for stored in self.copies if not stored.is_consistent}
         causes = {**changed, **(self.contents.volume_problems if self.contents else {})}
         reasons = [*self.damage, *(unread.summary for unread in self.unread_files)]
@@ -147,7 +156,7 @@ class Row:
 
     @property
     def lists_all_volumes(self) -> bool:
-        """Whether it names each volume that the spec selected then, as a copy or as missing."""
+        """Whether the manifest names every volume that the spec selected at the time, as backed up or as missing."""
         is_chosen = self.contents is not None and self.contents.volume_scope == "chosen"
         return self.with_volumes and not is_chosen and ALL_VOLUMES not in self.missing
 
@@ -188,12 +197,15 @@ class Row:
 
 
 def good_copies(rows: Iterable[Row]) -> list[StoredCopy]:
-    """List the copies that can be restored, in the order of the rows. Those of a superseded backup count only by its name."""
+    """List the volume backups that can be restored, in the order of `rows`.
+
+    A superseded backup counts only if the user named it.
+    """
     return [stored for row in rows if row.is_named or not row.superseded for stored in row.copies if not stored.problem]
 
 
 def describe_fuller_copy(chosen: StoredCopy, rows: Iterable[Row], *, of_former: bool = True) -> list[str]:
-    """Give a sentence if an older copy has far more data, or, with `of_former`, is of the volume that the claim had before."""
+    """Return a hint if an older volume backup has far more data or, with `of_former`, holds the PVC's previous volume."""
     copy = chosen.copy
     for older in good_copies(row for row in rows if row.taken < chosen.manifest.taken):
         if not older.copy.is_of(copy.as_volume()):
@@ -215,7 +227,7 @@ def read_row(
     *,
     probes: bool = True,
 ) -> Row:
-    """Judge one backup. Raises StateError: a place that does not answer says nothing about its backups.
+    """Inspect one backup. Raises StateError, because an unreachable backup location says nothing about its backups.
 
     Unless it `probes`, files that cannot be read go unnoticed.
     """
@@ -255,7 +267,7 @@ def read_row(
 
 
 def _read_manifest(place: Place, name: str) -> bytes:
-    """Read it once in a run, unless a later listing shows another version."""
+    """Read a manifest once per run, unless a later listing shows another version."""
     key = (name, place.version(name + MANIFEST))
     if not key[1] or key not in place.seen.manifests:
         place.seen.manifests[key] = place.read(name + MANIFEST)
@@ -285,7 +297,7 @@ def _add_sizes(name: str, files: Mapping[str, int]) -> int:
 
 
 def mark_superseded(row: Row, lineages: Lineages) -> Row:
-    """Note in a row that a former node made its backup after a restore, or that a rehearsal made it."""
+    """Mark `row` as superseded if a former node created the backup after a restore, or if a test restore's cluster created it."""
     if row.is_unvouched:
         return row
     if row.contents and lineages.is_of_rival(row.contents):
@@ -304,7 +316,7 @@ def judge(
     found: Mapping[str, str] | None = None,
     unread: Sequence[Unread] = (),
 ) -> Row:
-    """Compare a trusted manifest with the sizes of `files`, and with the damage that was noted or is just `found`.
+    """Compare a trusted manifest with the sizes in `files`, and with the damage that was recorded earlier or just `found`.
 
     Raises StateError.
     """
@@ -325,7 +337,7 @@ def judge(
 
 
 def mark_author(row: Row, text: bytes, ring: Sequence[Keys]) -> Row:
-    """Note in a row who can have stored its manifest, whose signature is valid."""
+    """Record in `row` who can have stored the manifest. The manifest's signature must already be valid."""
     digest = digest_manifest(text)
     if row.contents and is_vouched(digest, row.contents.sealed_for, ring):
         return replace(row, digest=digest, is_manual=is_sealed_manifest(text, row.name, ring))
@@ -334,7 +346,7 @@ def mark_author(row: Row, text: bytes, ring: Sequence[Keys]) -> Row:
 
 
 def read_damage(place: Place, name: str) -> dict[str, str]:
-    """Read what was found when files of a backup were last opened: file -> problem."""
+    """Return the damage that was found when a backup's files were last decrypted, as a map from file to problem."""
     try:
         return {file: str(problem) for file, problem in json.loads(place.read(name + DAMAGED)).items()}
     except (ValueError, AttributeError):
@@ -342,7 +354,7 @@ def read_damage(place: Place, name: str) -> dict[str, str]:
 
 
 def note_damage(place: Place, file: str, problem: str) -> None:
-    """Remember beside its backup that a file is damaged; with no `problem`, that it is not."""
+    """Record next to the backup that `file` is damaged. An empty `problem` clears the entry."""
     name = backup_of_volume(file) or file.removesuffix(ARCHIVE)
     if not cluster_of(name):
         return

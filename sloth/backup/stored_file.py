@@ -16,7 +16,7 @@ _PIECE = 1 << 20  # bytes
 
 
 class Damage(Exception):
-    """The stored bytes are wrong. A failure to get them is never this."""
+    """Raised if the stored bytes are wrong. A failure to read the bytes never raises this error."""
 
     def __init__(self, summary: str, detail: str = "") -> None:
         super().__init__(summary)
@@ -25,7 +25,7 @@ class Damage(Exception):
 
 
 class PieceStream(io.RawIOBase):
-    """Pieces as a stream, with the digest of what was read."""
+    """A readable stream over chunks of bytes, which computes the digest of what was read."""
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
         self.digest = hashlib.sha256()
@@ -58,7 +58,10 @@ def require_digest(title: str, expected: str, found: str) -> None:
 
 
 def decrypt_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> Generator[bytes, None, None]:
-    """Yield the content of a CMS file. Raises Damage, at the latest after the last piece: rely on none before that."""
+    """Yield the decrypted content of a CMS file.
+
+    Raises Damage, at the latest after the last chunk, so trust no chunk before the end.
+    """
     source = PieceStream(pieces)
     try:
         yield from cms.decrypt(io.BufferedReader(source, _PIECE), key)
@@ -69,7 +72,7 @@ def decrypt_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: 
 
 
 def check_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> None:
-    """Check a file's digest, and that the key opens it; of an age file, its header. Raises Damage."""
+    """Check a file's digest, and that `key` decrypts the file. For an age file, only the header is decrypted. Raises Damage."""
     rest = iter(pieces)
     head = b""
     for piece in rest:

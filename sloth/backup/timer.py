@@ -1,4 +1,4 @@
-"""The timer with which a node makes backups by itself, and how it goes."""
+"""Defines the paths of the systemd timer for scheduled backups, and the step that removes the timer."""
 
 from __future__ import annotations
 

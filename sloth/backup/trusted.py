@@ -1,4 +1,4 @@
-"""Checks that a manifest is of this cluster."""
+"""Verifies that a backup manifest belongs to this cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Reads(Protocol):
 
     @property
     def address(self) -> str:
-        """For messages."""
+        """The source's address, for use in messages."""
 
     def read(self, name: str) -> bytes:
         """Content of a small file; b"" if it does not exist."""
@@ -29,7 +29,7 @@ def read_trusted_manifest(place: Reads, name: str, ring: Sequence[Keys]) -> Mani
 
 
 def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -> Manifest:
-    """Like `read_trusted_manifest`, for one that was read at that address."""
+    """Verify and parse a manifest like `read_trusted_manifest`, from `text` that was already read at `address`."""
     if not ring:
         raise KubernetesError(
             "backup/no-key",

@@ -1,4 +1,4 @@
-"""Scripts that let a node read the copy of a volume: they start unpack_volume.sh, follow it, and judge how it has ended."""
+"""Lets a node unpack a volume backup: these scripts start unpack_volume.sh, poll the job, and check the result."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _BAD_INPUT = {
 
 @dataclass(frozen=True)
 class Target:
-    """Where a copy is unpacked. Without a folder it is only read."""
+    """Where a volume backup is unpacked. Without a `folder`, the backup is only read."""
 
     node: str
     folder: str = ""
@@ -54,7 +54,7 @@ class Target:
 
 @dataclass(frozen=True)
 class Swapped:
-    """Where earlier data is after a restore."""
+    """Where the volume's previous data is after a restore."""
 
     aside: str = ""
     older: tuple[str, ...] = ()  # names of what other restores have left within the volume
@@ -70,7 +70,7 @@ def normalize_member(path: str) -> str:
 
 
 def unpack_copy(archive: DecryptedCopy, target: Target) -> Script[Swapped]:
-    """Put a copy in place, if all of it is sound. Raises SlothError."""
+    """Unpack a volume backup, and put the data in place only if all of it is intact. Raises SlothError."""
     # Each pod mounts a claim at another path.
     subject = archive.copy.id if target.inside else target.folder
     job = _Job(archive, target, hashlib.sha256(subject.encode()).hexdigest()[:16])
@@ -84,7 +84,7 @@ def unpack_copy(archive: DecryptedCopy, target: Target) -> Script[Swapped]:
 
 
 def check_copy(archive: DecryptedCopy, node: str) -> Script[bool]:
-    """Read a copy to its end. Returns False if the node cannot fetch it. Raises SlothError."""
+    """Verify a volume backup by reading all of it on `node`. Return False if the node cannot fetch it. Raises SlothError."""
     job = _Job(archive, Target(node), secrets.token_hex(8))
     yield from job.choose_way()
     if job.way == "parts":
@@ -95,7 +95,7 @@ def check_copy(archive: DecryptedCopy, node: str) -> Script[bool]:
 
 @dataclass(frozen=True)
 class Status:
-    """The answer to `follow`."""
+    """The status of a job, as the `follow` subcommand reports it."""
 
     values: Mapping[str, str] = field(default_factory=dict)
     log: str = ""
@@ -135,7 +135,10 @@ class _Job:
             self.archive.note(f"{self.target.node} cannot fetch {self.title}, so this machine passes it on: {reason}")
 
     def run(self) -> Script[Swapped]:
-        """Transfer, swap and clean up. If this machine loses its line, the transfer stays for the next run."""
+        """Transfer the data, swap it into place and clean up.
+
+        If this machine loses the connection, the transfer is kept for the next run.
+        """
         stop = Do(title="end the transfer", run=self._call("stop"), timeout=_DELETION, hint=_AGAIN)
         try:
             if not (yield from self._unpack_all(whole=not self.target.member)):
@@ -152,7 +155,7 @@ class _Job:
         return swapped
 
     def _unpack_all(self, *, whole: bool) -> Script[bool]:
-        """Unpack the base, if there is one, and the copy. Returns False if a hard link needs all of it."""
+        """Unpack the full backup, if any, and then this backup. Return False if a hard link requires unpacking everything."""
         if self.base is None:
             return (yield from self._unpack({}, whole=whole))
         pair = hashlib.sha256(repr((self.archive.copy.sha256, self.target, whole)).encode()).hexdigest()
@@ -163,7 +166,7 @@ class _Job:
         return (yield from self._unpack({"role": "difference", "pair": pair}, whole=whole))
 
     def _unpack(self, settings: Mapping[str, object], *, whole: bool) -> Script[bool]:
-        """Like `_unpack_all`, for this job's own file."""
+        """Unpack only this job's own file. Return False if a hard link requires unpacking everything."""
         try:
             status = yield from self._transfer(settings, whole=whole)
             if not whole and "Cannot hard link" in status.log:
@@ -326,7 +329,7 @@ def install_program() -> Put:
 
 
 def call_job(job: str, verb: str, *words: object) -> str:
-    """Return the shell text for a verb of unpack_volume.sh."""
+    """Return the shell command that runs a subcommand of unpack_volume.sh."""
     return join(["sh", PROGRAM, verb, f"{JOBS}/{job}", *map(str, words)])
 
 
@@ -338,7 +341,7 @@ def read_status(answer: Result) -> Status:
 
 
 def insist(step: Step, node: str, note: Callable[[str], None]) -> Script[Result]:
-    """Run a step, and wait for a node that has stopped answering."""
+    """Run a step. If the node becomes unreachable, wait for the node and run the step again."""
     reconnect = Reconnect(lambda: note(Activity(f"{node} is unreachable; sloth waits for it, and the transfer is kept")))
     while True:
         try:

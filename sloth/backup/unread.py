@@ -1,4 +1,4 @@
-"""Finds the files of a backup that this machine cannot read. That says nothing about their content."""
+"""Finds the files of a backup that this machine cannot read. An unreadable file is not necessarily damaged."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Unread:
 
 
 def explain_unread(file: str, error: StateError) -> Unread:
-    """Describe the failure of a place. It is about `file`, unless it names another file of that backup."""
+    """Describe a read error of the backup location. It concerns `file`, unless `error` names another file of the same backup."""
     backup, cause = file.partition(".")[0], error.__cause__
     path = Path(getattr(cause, "filename", None) or error.where)
     if path.name.startswith(backup):
@@ -53,7 +53,10 @@ def explain_unread(file: str, error: StateError) -> Unread:
 
 
 def find_unread(place: Place, manifest: Manifest, files: Mapping[str, int]) -> list[Unread]:
-    """Read one byte of the archive and of each copy: a listing also shows files that cannot be read."""
+    """Find unreadable files by reading one byte of the archive and of each volume backup.
+
+    A listing also shows unreadable files.
+    """
     due = [file for file, size, _, _ in list_files(manifest) if files.get(file) == size > 0 and file not in place.seen.readable]
     if place.address.startswith("file:"):  # a thread on a mount that hangs would keep sloth from ending
         return list(filter(None, (_try_reading(place, file) for file in due)))

@@ -1,4 +1,4 @@
-"""Copies of local volumes: what nodes are asked about them, and what the record knows of those that wait for a new node.
+"""Builds the steps that query nodes about local volumes, and stores in the state the volume backups that await a new node.
 
 A copy is `tar | zstd | age`. Those of earlier releases have the format of a backup's archive (`sloth.backup.scripts`).
 """
@@ -36,14 +36,14 @@ _MARKS = f"{RUN}/kept"
 
 @dataclass(frozen=True, kw_only=True)
 class KeptVolume:
-    """A copy that waits for its node's successor, with the key that opens it."""
+    """A volume backup that waits for the replacement of its node, with the key that decrypts the backup."""
 
     copy: VolumeCopy
     key: Secret | str  # in a record from a node, a backup key is only named, by its fingerprint
     place: str
 
     def require_key(self) -> Secret:
-        """Raises StateError."""
+        """Return the private key. Raises StateError if only the key's fingerprint is known."""
         if isinstance(self.key, str):
             raise explain_missing_key(f"open the copy of {self.copy.title}")
         return self.key
@@ -51,7 +51,7 @@ class KeptVolume:
 
 @dataclass(frozen=True, kw_only=True)
 class DecryptedCopy:
-    """A stored copy, and the ways in which a node can get it. Only its header has been read."""
+    """A stored volume backup, and the methods by which a node can fetch it. Only its header has been read."""
 
     copy: VolumeCopy
     key: OneTimeKey | None  # None: `read` decrypts the file on this computer (sloth.backup.formats)
@@ -66,7 +66,7 @@ class DecryptedCopy:
 
 
 def ask_for_folders(paths: Iterable[str], roots: Iterable[str] = ()) -> Ask:
-    """Ask for the state of these paths, and for the folders in `roots`. `read_disk` parses the answer."""
+    """Return a step that prints the state of `paths` and the directories in `roots`. `read_disk` parses the output."""
     run = join(["sh", "-c", _script("list_folders.sh"), "sh", *paths, "--", *roots])
     return Ask(title="check the directories of volumes", run=run, check=False, timeout=30.0)
 
@@ -86,12 +86,12 @@ def read_disk(answer: str) -> Disk | None:
 
 
 def ask_for_size(path: str) -> Ask:
-    """Ask for the KiB that a folder takes. Prints nothing if it does not exist."""
+    """Return a step that prints the size of a directory in KiB, or nothing if the directory does not exist."""
     return Ask(title=f"measure {path}", run=f"du -sxk {quote(f'{path}/.')} 2>/dev/null | cut -f1", timeout=_SECONDS)
 
 
 def ask_for_set_aside(path: str) -> Ask:
-    """Ask what restores have set aside from a folder. `read_set_aside` parses the answer."""
+    """Return a step that measures the old data that restores moved aside from `path`. `read_set_aside` parses the output."""
     run = f"du -sxk {quote(path.rstrip('/'))}.before-*/. 2>/dev/null || true"
     return Ask(title=f"measure the earlier data of {path}", run=run, timeout=_SECONDS)
 
@@ -102,7 +102,7 @@ def read_set_aside(answer: str) -> dict[str, int]:
 
 
 def ask_for_room(path: str) -> Ask:
-    """Ask for the total and the free KiB of the disk that would have this folder. Adds `folder` if it exists."""
+    """Return a step that prints the total and free KiB of the disk for `path`, and the word `folder` if `path` exists."""
     nearest = f'at={quote(path)}; while [ ! -e "$at" ]; do at=$(dirname "$at"); done'
     # A restore goes on with what an interrupted one has unpacked, or deletes it.
     begun = quote(f"{path.rstrip('/')}.unpacking")
@@ -113,7 +113,7 @@ def ask_for_room(path: str) -> Ask:
 
 
 def ask_for_users(path: str, pods: Sequence[str] = ()) -> Ask:
-    """Prints a process ID for each container that has it mounted, and those of the pods with these UIDs."""
+    """Return a step that prints a process ID for each container that mounts `path`, and those of the pods with UIDs in `pods`."""
     run = join(["sh", "-c", _script("volume_users.sh"), "sh", path])
     if pods:  # systemd writes the dashes of a cgroup's name as underscores
         cgroups = "|".join(f"pod{uid.replace('-', '[-_]')}" for uid in pods)
@@ -122,14 +122,17 @@ def ask_for_users(path: str, pods: Sequence[str] = ()) -> Ask:
 
 
 def mark_step(copy: VolumeCopy) -> Do:
-    """Note on a node that it has the data of this copy. The note goes with the machine, or with sloth's files on a host."""
+    """Return a step that marks a node as holding the data of `copy`.
+
+    The marker is deleted with the machine, or with sloth's files on a host.
+    """
     return Do(
         title="record the volume backup", run=f"mkdir -p {_MARKS} && echo yes >{_MARKS}/{quote(copy.file)} && sync {_MARKS}"
     )
 
 
 def ask_for_mark(copy: VolumeCopy) -> Ask:
-    """Prints something if the node has that note, and the folder."""
+    """Return a step that prints something only if the node has both the marker of `mark_step` and the volume's directory."""
     run = f"test -d {quote(copy.path)} && cat {_MARKS}/{quote(copy.file)} 2>/dev/null"
     return Ask(title=f"find {copy.title}", run=run, check=False)
 
@@ -146,7 +149,7 @@ def kept_volumes(record: Record) -> list[KeptVolume]:
 
 
 def with_key_fingerprints(record: Record) -> Record:
-    """Replace the backup keys of waiting copies by their fingerprints. A key that opens only such copies stays."""
+    """Replace the backup keys of kept volumes with their fingerprints. A key that decrypts only kept volumes stays."""
     kept = kept_volumes(record)
     if not kept:
         return record
@@ -155,7 +158,7 @@ def with_key_fingerprints(record: Record) -> Record:
 
 
 def with_kept_volume(record: Record, kept: KeptVolume) -> Record:
-    """In place of an earlier copy of that volume."""
+    """Return the state with `kept` replacing any earlier entry for the same volume."""
     return _with_all(record, [*kept_volumes(without_kept_volume(record, kept.copy.volume)), kept])
 
 
@@ -170,7 +173,7 @@ def _with_all(record: Record, kept: Iterable[KeptVolume]) -> Record:
 
 
 def _dump_copy(copy: VolumeCopy) -> dict[str, object]:
-    """Leave out the fields that only backups need."""
+    """Convert a volume backup to a dictionary for the state, without the fields that only regular backups need."""
     omitted = ("empty", "unpacked", "mounted", "base", "is_base", "log", "log_after", "log_since", "paused")
     return {name: value for name, value in asdict(copy).items() if name not in omitted}
 

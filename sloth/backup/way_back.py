@@ -1,4 +1,4 @@
-"""What the record keeps during a restore, so that any of its runs can return to the old data."""
+"""Stores rollback information in the state during a restore, so that any run of the restore can return to the old data."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ class WayBack:
 
 
 def way_back(record: Record) -> WayBack | None:
-    """Return the way back of the unfinished restore, if it still has one."""
+    """Return the rollback information of the unfinished restore, or None if there is none."""
     values = record.backup.get(_KEY)
     # An older sloth that finishes the restore leaves the values behind.
     return WayBack(**values) if values and unfinished_restore(record) else None
 
 
 def with_way_back(record: Record, back: WayBack | None) -> Record:
-    """Set or clear the way back."""
+    """Set or clear the rollback information."""
     backup = {key: value for key, value in record.backup.items() if key != _KEY}
     if back:
         backup[_KEY] = {field.name: getattr(back, field.name) for field in fields(back)}

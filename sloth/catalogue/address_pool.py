@@ -1,4 +1,4 @@
-"""Judges the addresses that MetalLB may give to Services. MetalLB itself knows neither the hosts' addresses nor their network."""
+"""Validates the addresses that MetalLB may assign to Services. MetalLB knows neither the hosts' addresses nor their network."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def find_range_fault(text: str, others: Sequence[str], spec: ClusterSpec) -> str
 
 
 def taken_address_warning(spec: ClusterSpec) -> str:
-    """Return a warning if the virtual IP or a host's address is listed by itself. That can be meant, as on routed servers."""
+    """Return a warning if the virtual IP or a host's address is listed by itself. This may be intended, as on routed servers."""
     singles = filter(_is_single, map(_read_range, list_ranges(spec.addons)))
     taken = [name for span in singles for name in _name_taken(span, spec)]
     if not taken:
@@ -42,7 +42,7 @@ def taken_address_warning(spec: ClusterSpec) -> str:
 
 
 def moved_address_warnings(before: ClusterSpec, spec: ClusterSpec) -> Iterator[str]:
-    """Name the entries that lose addresses. MetalLB renumbers their Services at once, in no fixed order."""
+    """Yield a warning for each entry that loses addresses. MetalLB reassigns their Services at once, in no fixed order."""
     staying = sorted(map(_read_range, list_ranges(spec.addons)), key=lambda span: span.start)
     for text in list_ranges(before.addons):
         rest = _read_range(text)
@@ -57,7 +57,10 @@ def moved_address_warnings(before: ClusterSpec, spec: ClusterSpec) -> Iterator[s
 
 
 def distant_range_warnings(spec: ClusterSpec, networks: Sequence[IPv4Network]) -> Iterator[str]:
-    """Name the IPv4 entries outside all networks of the nodes. Their Services look healthy, but no neighbour asks for them."""
+    """Yield a warning for each IPv4 entry outside all node networks.
+
+    Its Services look healthy, but no neighbouring machine sends traffic to them.
+    """
     for text in list_ranges(spec.addons):
         if ":" not in text and not any(_overlaps(_read_range(text), _span_of(network)) for network in networks):
             yield f"addon metallb: {text} is in no network of the nodes, so only a route of your own leads to its Services"
@@ -74,7 +77,10 @@ def _name_taken(span: range, spec: ClusterSpec) -> list[str]:
 
 
 def _read_range(text: str) -> range:
-    """Return the addresses as numbers; none for what MetalLB refuses (`ParseCIDR` in its internal/config/config.go)."""
+    """Parse an entry to a range of numeric addresses.
+
+    The range is empty if MetalLB would reject the entry (`ParseCIDR` in its internal/config/config.go).
+    """
     with suppress(ValueError):
         if text.partition("/")[2].isdigit():
             return _span_of(ip_network(text, strict=False))

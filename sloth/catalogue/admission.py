@@ -1,4 +1,4 @@
-"""Gets the server's warnings about workloads whose namespace does not exist yet, and that therefore have no dry run."""
+"""Collects the API server's admission warnings for workloads that have no dry run because their namespace does not exist yet."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "CronJob",
 
 
 def try_new_pods(changes: Sequence[Change], client: Client) -> None:
-    """Send them as dry runs to another namespace. The client passes the warnings on."""
+    """Dry-run the workloads of new namespaces in an existing namespace. The client reports the resulting warnings."""
     new = [(change.entry, change.object) for change in changes if change.action == "create" and change.object]
     spaces = {entry.name: item["metadata"].get("labels") or {} for entry, item in new if entry.kind == "Namespace"}
     for entry, item in new:

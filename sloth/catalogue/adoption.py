@@ -1,4 +1,4 @@
-"""Finds a release that Helm installed, and the rendering that it runs. docs/decisions/0029-charts.md has the reasons.
+"""Finds a release that Helm installed, and the rendered objects that the release runs. See docs/decisions/0029-charts.md.
 
 Helm's revisions are not signed. So they only say where to look: each value that is applied comes from the spec's chart, or
 is in the cluster already.
@@ -38,7 +38,7 @@ _BCRYPT = re.compile(r"\$ .*\b2a\b")  # Helm's `bcrypt` and `htpasswd` write `$2
 
 @dataclass(frozen=True, kw_only=True)
 class Adoption:
-    """A release that runs, and that sloth has not deployed."""
+    """A running Helm release that sloth did not deploy."""
 
     revision: int  # Helm's last one; 0 if its Secrets are gone
     objects: Sequence[Object]  # the rendering that runs; only for comparisons if there are `differences`
@@ -47,7 +47,7 @@ class Adoption:
     hashes: Sequence[str] = ()  # fields that stay, although they may be of another password than the spec's
 
     def list_keys(self) -> set[SecretKey]:
-        """Return the keys of Secrets that its chart has rendered, if that is known."""
+        """Return the Secret keys that the release's chart rendered, or an empty set if they are unknown."""
         return set(list_values(self.objects)) if self.revision else set()
 
 
@@ -61,14 +61,20 @@ def is_helm_installation(renderer: ChartRenderer, installed: Sequence[Release]) 
 
 
 def _shows_installation(live: Object) -> bool:
-    """What `helm uninstall` keeps, and what was only handed over, is no installation: install hooks must run."""
+    """Return whether a live object proves that the release is installed.
+
+    Objects that `helm uninstall` keeps, or that were only handed over, do not count, because install hooks must then run.
+    """
     if LABEL in (live["metadata"].get("labels") or {}) or asks_to_be_kept(live) or live["kind"] in KINDS_WITH_CONTENT:
         return False
     return live["kind"] not in _PASSIVE or any(map(is_helm_manager, live["metadata"].get("managedFields") or ()))
 
 
 def plan_adoption(renderer: ChartRenderer, installed: Sequence[Release], sample: Sample) -> Adoption:
-    """Compare the release with the spec, whose upgrade `sample` is. Raises KubernetesError if it is of another chart."""
+    """Compare the installed release with the spec. `sample` is the spec rendered as an upgrade.
+
+    Raises KubernetesError if the release is of another chart.
+    """
     by_helm = [release for release in installed if release.foreign]
     adoption = _from_revision(renderer, by_helm[-1], sample) if by_helm else _from_objects(renderer, sample)
     has_post_hooks = any(_AFTER_APPLY.intersection(events_of(item)) for item in sample.first.objects)
@@ -106,7 +112,10 @@ def _refuse_other_chart(release: Release, wanted: Object) -> None:
 
 
 def _refuse_other_namespace(release: Release) -> None:
-    """Flux stores revisions beside its HelmRelease, whatever `targetNamespace` says (fluxcd/helm-controller, issue 185)."""
+    """Raise KubernetesError if the release runs in another namespace than its revisions.
+
+    Flux stores revisions beside its HelmRelease, whatever `targetNamespace` says (fluxcd/helm-controller, issue 185).
+    """
     target = release.stored.get("namespace")
     if target != release.namespace:
         raise KubernetesError(
@@ -131,7 +140,7 @@ def _compare_inputs(release: Release, wanted: Object) -> Iterator[str]:
 
 
 def _is_same_value(before: Any, after: Any) -> bool:
-    """`--set pin=1234` gives a number, and a secret reference a text."""
+    """Return whether two chart values are equal. `--set pin=1234` gives a number, while a secret reference gives a string."""
     return bool(before == after) or (isinstance(before, int) and str(before) == after)
 
 
@@ -144,7 +153,7 @@ def _flatten(values: Any, path: str = "") -> Iterator[tuple[str, Any]]:
 
 
 def _list_candidates(renderer: ChartRenderer, revision: int, sample: Sample) -> Iterator[tuple[list[Object], list[Object]]]:
-    """Yield pairs of renderings as Helm may have made them: as an upgrade, before any object existed, and with that number."""
+    """Yield pairs of renderings that Helm may have produced: as an upgrade, before any object existed, and as `revision`."""
     yield _members(sample.first.objects), _members(sample.second.objects)
     if renderer.templates:
         definitions = set(map(identify, renderer.definitions)) - set(map(identify, sample.first.objects))
@@ -158,7 +167,10 @@ def _list_candidates(renderer: ChartRenderer, revision: int, sample: Sample) -> 
 
 
 def _from_objects(renderer: ChartRenderer, sample: Sample) -> Adoption:
-    """Without Helm's Secrets: the rendering runs if it changes nothing but fields that differ from one rendering to the next."""
+    """Plan an adoption without Helm's Secrets.
+
+    A rendering counts as running if applying it would change only fields that differ between renderings.
+    """
     upgrade, install = _members(sample.first.objects), _members(renderer.render_once(1).objects)
     pairs = [(upgrade, _members(sample.second.objects)), (upgrade, install)]
     if renderer.templates:
@@ -194,7 +206,7 @@ def _lacks_keys(running: Sequence[Object], rendered: Sequence[Object]) -> bool:
 
 
 def _read_running(renderer: ChartRenderer, rendered: Sequence[Object], stored: Sequence[Object]) -> list[Object] | None:
-    """Return the `stored` objects, with live values wherever they are not as `rendered`. None if such a value is gone."""
+    """Return the `stored` objects, with live values wherever they differ from `rendered`. Return None if such a value is gone."""
     fresh = {identify(item): item for item in rendered}
     live = {identify(item): item for item in _read_live(renderer, stored)}
     found = []
@@ -227,7 +239,10 @@ def _list_names(items: Sequence[Any]) -> list[Any]:
 
 
 def _with_changes_of_hooks(renderer: ChartRenderer, adoption: Adoption) -> Adoption:
-    """Keep what a post hook may have patched, such as a webhook's `failurePolicy`: no hook runs that would do it again."""
+    """Keep the fields that a post hook may have patched, such as a webhook's `failurePolicy`.
+
+    No hook will run to patch them again.
+    """
     accepted = {}
     notes = []
     for change in _find_changes(renderer, adoption.objects) or ():
@@ -239,7 +254,7 @@ def _with_changes_of_hooks(renderer: ChartRenderer, adoption: Adoption) -> Adopt
 
 
 def _find_changes(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Change] | None:
-    """Ask the server what applying these would change. None if it refuses them; the plan explains that later."""
+    """Return the changes that applying `objects` would make, or None if the server rejects them. The plan explains that later."""
     client = renderer.client
     marked = [renderer.identity.mark(item) for item in without_placeholders(objects, client)]
     sent = keep_ignored(marked, renderer.spec.ignore, client)

@@ -1,4 +1,4 @@
-"""Says what the adoption of a Helm release changes, and which consent that needs."""
+"""Reports what adopting a Helm release changes, and which confirmation the adoption needs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MARKS = (f"metadata.labels.{LABEL}", f"metadata.labels.{PART_OF}", f"metadata.a
 
 @dataclass(frozen=True)
 class AdoptionReport:
-    """`changes` are those of the server's dry run, so nothing is promised that it has not confirmed."""
+    """The effects of an adoption. `changes` come from the server's dry run, so the report promises nothing unconfirmed."""
 
     release: ReleaseIdentity
     adoption: Adoption
@@ -33,7 +33,7 @@ class AdoptionReport:
         return notes
 
     def rate_losses(self, losses: Sequence[AddonLoss], *, has_volumes: bool) -> list[AddonLoss]:
-        """Add the question about an adoption that changes something: the spec may lack values that Helm was given.
+        """Add a confirmation to `losses` if the adoption changes anything: the spec may lack values that Helm was given.
 
         For that reason `--yes` replaces no value of a Secret that a volume may need, or that no revision has a copy of.
         """

@@ -1,4 +1,4 @@
-"""The objects of one addon as a set of `client.manifests`: compared with what runs, and applied with a history."""
+"""Manages one addon's objects as an apply set of `client.manifests`: compared with the cluster, and applied with a history."""
 
 from __future__ import annotations
 
@@ -40,17 +40,17 @@ T = TypeVar("T")
 
 
 def set_name(addon: str) -> str:
-    """Name of the set with its objects."""
+    """Return the name of the apply set that holds the addon's objects."""
     return f"{PREFIX}{addon}"
 
 
 def origin_of(addon: str, item: Object) -> str:
-    """The `where` of errors about this object."""
+    """Return the `where` text for errors about this object."""
     return f"{addon}: {item['kind']} {item['metadata']['name']}"
 
 
 def is_helm_manager(entry: Object) -> bool:
-    """Return whether an entry of `managedFields` is Helm's. As a library it writes under the name of its program."""
+    """Return whether an entry of `managedFields` is Helm's. Helm as a library writes under the name of the calling program."""
     annotations = (entry.get("fieldsV1") or {}).get("f:metadata", {}).get("f:annotations", {})
     manager = str(entry.get("manager"))
     return manager in HELM or ("helm" in manager and f"f:{RELEASE_NAME}" in annotations)
@@ -63,7 +63,7 @@ def list_helm_managers(objects: Sequence[Object], client: Client) -> list[str]:
 
 
 def read_members(addon: str, client: Client) -> list[Object]:
-    """Return the objects of its set that exist. Raises ApiError."""
+    """Return the existing objects of the addon's apply set. Raises ApiError."""
     from sloth.kube.applying.inventory import members
 
     (parent,) = client.look_up([(client.resource("configmaps"), SPACE, set_name(addon))])
@@ -84,7 +84,10 @@ def plan_set(
     seal: Seal | None,
     take_over: Sequence[str] = (),
 ) -> Proposal:
-    """What applying these would change. `say` names who changed fields that go back. Raises ApiError, KubernetesError."""
+    """Return the changes that applying `objects` would make. `say` reports who changed the fields that will be reverted.
+
+    Raises ApiError or KubernetesError.
+    """
     from sloth.catalogue.guard import refuse_other_major  # these load sloth.kube, which `sloth validate` does without
     from sloth.catalogue.placeholders import without_filled_keys
     from sloth.kube.applying.manifests import Manifest
@@ -136,7 +139,10 @@ def list_unsealed_sets(client: Client) -> list[str]:
 
 
 def seal_revisions(client: Client, seal: Seal) -> bool:
-    """Encrypt those revisions. Returns whether there were any. Raises ApiError, CredentialsError."""
+    """Encrypt the revisions that an earlier release stored unencrypted, and return whether there were any.
+
+    Raises ApiError or CredentialsError.
+    """
     from sloth.kube.applying.history import seal_stored
     from sloth.kube.applying.plan import ApplySet
 
@@ -152,7 +158,10 @@ def seal_revisions(client: Client, seal: Seal) -> bool:
 
 
 def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothError]) -> None:
-    """Explain the API server's refusal. The usual way out, to recreate the definition, would delete its objects."""
+    """Raise KubernetesError if the server rejected a CRD that drops a stored API version.
+
+    The usual workaround, to recreate the CRD, would delete its objects.
+    """
     if said := [text for each in problems if "status.storedVersions" in (text := f"{each.summary}\n{each.detail}".strip())]:
         raise KubernetesError(
             "addons/stored-version",
@@ -164,7 +173,9 @@ def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothErro
 
 
 def refuse_foreign(addon: str, plan: Proposal, client: Client, *, release: ReleaseIdentity | None = None) -> None:
-    """Nothing that someone else has installed is taken over, but for the objects of a chart's `release`.
+    """Raise KubernetesError if a first install would take over objects that someone else installed.
+
+    The objects of a chart's `release` are allowed.
 
     What a removal has kept is still the addon's.
     """
@@ -187,7 +198,7 @@ def refuse_foreign(addon: str, plan: Proposal, client: Client, *, release: Relea
 
 
 def _advise_adoption(addon: str, objects: Sequence[Object]) -> str:
-    """Return the hint for objects of a Helm release that no addon has; else nothing."""
+    """Return the hint for objects of a Helm release that belongs to no addon, or an empty string."""
     for live in objects:
         annotations = live["metadata"].get("annotations") or {}
         if RELEASE_NAME in annotations and LABEL not in (live["metadata"].get("labels") or {}):
@@ -197,7 +208,7 @@ def _advise_adoption(addon: str, objects: Sequence[Object]) -> str:
 
 
 def _advise_handover(release: ReleaseIdentity | None, objects: Sequence[Object]) -> str:
-    """Return the hint for a chart's objects that no addon has. They may be restored claims, which must not be deleted."""
+    """Return the hint for a chart's objects that belong to no addon. They may be restored PVCs, which must not be deleted."""
     if not release or any(LABEL in (live["metadata"].get("labels") or {}) for live in objects):
         return ""
     marks = f"{RELEASE_NAME}={release.name} {RELEASE_NAMESPACE}={release.namespace}"
@@ -207,7 +218,9 @@ def _advise_handover(release: ReleaseIdentity | None, objects: Sequence[Object])
 def refuse_takeover(
     addon: str, plan: Proposal, client: Client, *, release: ReleaseIdentity | None = None, exclusive: Sequence[str] = ()
 ) -> None:
-    """An installed addon gets no object of another one. A chart, which has a `release`, gets none of anybody else's.
+    """Raise KubernetesError if an installed addon would take over another addon's object.
+
+    A chart, which has a `release`, may take over nobody else's object.
 
     As in Helm (pkg/action/validate.go), a chart does take those that are annotated with its release.
     `exclusive` lists the kinds of which the addon takes nobody's object either.
@@ -233,7 +246,7 @@ def refuse_takeover(
 
 
 def _find_foreign(addon: str, plan: Proposal, client: Client) -> list[tuple[Entry, Object]]:
-    """Objects that are new to the set and exist without the addon's label."""
+    """Return the objects that are new to the apply set, and that already exist without the addon's label."""
     members = {each.key for each in plan.plan.before}
     new = [each.entry for each in plan.changes if each.action != "create" and each.entry.key not in members]
     there = [each for each in new if each.kind not in _SHARED]
@@ -243,7 +256,7 @@ def _find_foreign(addon: str, plan: Proposal, client: Client) -> list[tuple[Entr
 
 
 def _is_marked(addon: str, item: Object) -> bool:
-    """Return whether it has the addon's label, or else that of its set, which `helm upgrade` leaves."""
+    """Return whether `item` has the addon's label, or else the label of the addon's set, which survives `helm upgrade`."""
     from sloth.kube.applying.inventory import PART_OF, set_id
 
     labels = item["metadata"].get("labels") or {}
@@ -251,7 +264,7 @@ def _is_marked(addon: str, item: Object) -> bool:
 
 
 def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: Seal | None) -> Proposal:
-    """A Job that has outlived its `ttlSecondsAfterFinished` runs again only when its manifest changes."""
+    """Leave expired Jobs out of the changes. A Job past its `ttlSecondsAfterFinished` runs again only if its manifest changes."""
     from sloth.kube.applying.history import public_objects
     from sloth.kube.applying.plan import ApplySet
 
@@ -276,7 +289,10 @@ def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: 
 
 
 def retry_until_admitted(attempt: Callable[[bool], T]) -> T:
-    """Objects that an addon's own webhooks check have to wait until its pods run. `attempt` is told if it is the first."""
+    """Retry `attempt` until the API server admits the objects.
+
+    An addon's own webhooks cannot admit objects until the addon's pods run. `attempt` receives True on the first call.
+    """
     end, first = time.monotonic() + stretched(_ADMISSION), True
     while True:
         try:
@@ -289,7 +305,7 @@ def retry_until_admitted(attempt: Callable[[bool], T]) -> T:
 
 
 def delete_object(client: Client, kind: str, name: str, namespace: str | None) -> None:
-    """One that does not exist is fine."""
+    """Delete an object. A missing object is not an error."""
     from sloth.kube import ApiError
 
     try:

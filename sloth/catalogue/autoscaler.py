@@ -1,4 +1,4 @@
-"""What the addon `autoscaler` and `sloth autoscaler serve` agree on: the address, and the certificates of both ends."""
+"""Defines the settings that the addon `autoscaler` and `sloth autoscaler serve` share: the address and both certificates."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ def address(addon_spec: AddonSpec | None) -> str:
 
 
 def purpose(addon_spec: AddonSpec | None) -> str:
-    """Name of the authority. Each generation has other keys."""
+    """Return the name of the autoscaler's CA. Each `generation` has different keys."""
     return f"{AUTOSCALER} {addon_spec.values.get('generation', 1) if addon_spec else 1}"
 
 
 def pool_facts(spec: ClusterSpec) -> dict[str, Any]:
-    """What the pod of cluster-autoscaler needs to know of the pools."""
+    """Return the facts about the pools that the cluster-autoscaler pod needs."""
     shapes = [
         [spec.providers.get(pool.provider, {}).get("size"), pool.options, pool.labels, pool.taints, pool.autoscale.resources]
         for pool in spec.pools
@@ -45,7 +45,10 @@ def pool_facts(spec: ClusterSpec) -> dict[str, Any]:
 
 
 def connection(addon_spec: AddonSpec, seed: str) -> dict[str, Any]:
-    """`${cluster.autoscaler.NAME}` in its manifests, masked without the cluster's `seed`. Other addons get nothing."""
+    """Return the `${cluster.autoscaler.NAME}` values for the autoscaler's manifests, and nothing for other addons.
+
+    Without the cluster's `seed`, the certificates and the key are masked.
+    """
     if addon_spec.name != AUTOSCALER:
         return {}
     from sloth.certificates.derived import identity

@@ -1,4 +1,4 @@
-"""Notices that a chart would render something else, by the answers that Helm gets from the cluster."""
+"""Detects that a chart would now render different objects, from the responses that Helm gets from the cluster."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.catalogue.source import Rendering
 
 @dataclass(frozen=True, kw_only=True)
 class Baseline:
-    """Keyed digests of what Helm was answered at one moment, and of what it rendered then."""
+    """Keyed digests of the cluster's responses to Helm at one time, and of the objects that Helm rendered from them."""
 
     answers: str
     lookups: Mapping[str, str]  # by the title of each object that a `lookup` found
@@ -33,12 +33,15 @@ class Baseline:
         )
 
     def find_changed_lookups(self, now: Rendering, key: str) -> list[str]:
-        """Return the titles of the objects that have come, changed or gone."""
+        """Return the titles of the looked-up objects that were added, changed or removed."""
         lookups = _digest_lookups(now, key)
         return sorted(title for title in {*lookups, *self.lookups} if lookups.get(title) != self.lookups.get(title))
 
     def is_outdated(self, now: Rendering, key: str, own: Collection[str] = ()) -> bool:
-        """Return whether an answer has changed that can have an effect. `own`: titles of the chart's objects."""
+        """Return whether a cluster response has changed in a way that can affect the output.
+
+        `own` has the titles of the chart's objects.
+        """
         if keyed_digest(key, now.answers) == self.answers or keyed_digest(key, now.objects) == self.output:
             return False
         if keyed_digest(key, blank_fields(make_outline(now.objects), self.random)) != self.outline:

@@ -1,4 +1,4 @@
-"""Compares a spec with what its distribution bundles: what runs, what competes, and what config.yaml switches off.
+"""Compares a spec with the components that its distribution bundles: which run, conflict with addons, or are disabled.
 
 K3s and RKE2 delete a disabled component with its kinds and their objects. So only `spec.kubernetes.disable` removes one from a
 running cluster; an entry in `spec.addons` never does.
@@ -40,7 +40,10 @@ def running_components(spec: ClusterSpec, version: str) -> list[Component]:
 
 
 def _has_yielded(component: Component, spec: ClusterSpec) -> bool:
-    """Keep a spec working that replaced the bundled Traefik before the Gateway API became a component of its own."""
+    """Return whether an addon of the spec replaces `component`.
+
+    This keeps a spec working that replaced the bundled Traefik before the Gateway API became a component of its own.
+    """
     if not component.yields or has_bundled_ingress(spec):
         return False
     own = [addon_spec for addon_spec in spec.addons if not addon_spec.external]

@@ -94,7 +94,7 @@ class ChartRelease:
 
     @cached_property
     def _current(self) -> list[Release]:
-        """Those of sloth's revisions whose values may be in the cluster, oldest first."""
+        """The revisions deployed by sloth whose values may be in the cluster, oldest first."""
         removed = [release for release in self._stored if release.status == UNINSTALLED]
         signed = [release for release in (*removed, *self._installed) if release.state]
         return signed[max((index for index, release in enumerate(signed) if release.succeeded), default=0) :]
@@ -136,7 +136,7 @@ class ChartRelease:
         return not could_render(objects, objects, [*release.objects, *release.hooks])
 
     def _is_outdated(self, release: Release, state: State) -> bool:
-        """Return whether the cluster has changed in a way that the deployed chart asks about."""
+        """Return whether cluster data that the deployed chart looks up has changed."""
         baseline = release.origin.baseline
         if baseline is None:
             return False
@@ -145,7 +145,7 @@ class ChartRelease:
         return changed and list_values(release.objects).keys() <= read_values(release.objects, self.client).keys()
 
     def with_baseline(self, release: Release) -> Release:
-        """Note what the chart is answered now that its objects exist. A repeated rendering keeps the note that it has."""
+        """Add a baseline of the chart's lookups, now that its objects exist. A reused rendering keeps its baseline."""
         assert release.state  # noqa: S101  sloth has just deployed it
         if release.origin.baseline:
             return release
@@ -159,7 +159,7 @@ class ChartRelease:
         return replace(release, origin=replace(release.origin, baseline=baseline))
 
     def _choose_operation(self, history: Sequence[Kept]) -> tuple[str, int]:
-        """Return operation and number of the next revision of a release that is not Helm's."""
+        """Return the operation and the number of the next revision, for a release that Helm did not install."""
         installed = self._installed
         if any(release.succeeded for release in installed):
             return "upgrade", installed[-1].revision + 1
@@ -182,7 +182,7 @@ class ChartRelease:
         return sample, "upgrade" if adoption.differences else "adopt", adoption
 
     def _read_previous(self, sample: Sample, adoption: Adoption | None) -> list[Object]:
-        """Return the objects that have the generated values so far. Later objects take precedence.
+        """Return the objects that hold the values generated so far. Later objects in the list take precedence.
 
         A signed revision counts more than the cluster, except for its hooks, which may never have run.
         """
@@ -257,7 +257,7 @@ class ChartRelease:
         return [release for release in found if release.name == identity.name]
 
     def _has_running_hook(self, operation: str) -> bool:
-        """Return whether the last attempt has left one. Its name may contain the revision's number."""
+        """Return whether the last attempt left a hook running. The hook's name may contain the revision number."""
         if not self._current or self._current[-1].succeeded:
             return False
         last = self._current[-1]
@@ -267,7 +267,7 @@ class ChartRelease:
     def _find_renewed(
         self, revision: Revision, present: Mapping[SecretKey, str], generated: Collection[SecretKey]
     ) -> set[SecretKey]:
-        """Return the keys that get new values. Ignored ones count only if their new value may be in another field."""
+        """Return the Secret keys that get new values. An ignored key counts only if its new value may be in another field."""
         written = revision.list_written()
         renewed = find_renewed(written, present, generated)
         ignored = list_values(revision.release.objects).keys() - list_values(
@@ -322,7 +322,7 @@ class ChartRelease:
         return revision, kept
 
     def _repeat(self, fresh: Revision, present: Mapping[SecretKey, str]) -> Revision:
-        """Return the revision with the stored rendering of the same inputs, if there is one that still holds.
+        """Return the revision with the stored rendering of the same inputs, if such a rendering is still valid.
 
         That is the case after a failure, after one of Helm's own commands, and after a removal that kept a volume.
         """
@@ -341,7 +341,7 @@ class ChartRelease:
         return replace(fresh, release=release, random=random, confidential=True)
 
     def _adopt(self, fresh: Revision) -> Revision:
-        """Return the revision with the objects that a sloth without releases has applied, unless the chart has changed since."""
+        """Return the revision with the objects that sloth applied before it stored releases, unless the chart has changed."""
         if self._renderer.templates is None:
             return fresh
         first, second = (self._renderer.finish(objects, whole=False)[1] for objects in self._renderer.templates)
@@ -356,7 +356,7 @@ class ChartRelease:
         return self._keep_rendering(fresh, objects)
 
     def _keep_rendering(self, fresh: Revision, objects: Sequence[Object]) -> Revision:
-        """Return the revision with the objects that run in place of its own."""
+        """Return `fresh` with the running `objects` instead of its own objects."""
         # The random values of a new hook would not be those of the old objects.
         hooks = [hook for hook in fresh.release.hooks if fresh.random.get(identify(hook)) in (None, [RANDOM_NAME])]
         return replace(fresh, release=replace(fresh.release, objects=objects, hooks=hooks), random={})
@@ -405,7 +405,7 @@ class ChartRelease:
         return find_volumes(self.spec.name, revision.list_all(), self.client)
 
     def _sample(self, revision: int) -> Sample:
-        """Render twice. While it holds, the sample is the one that a plan or a question has shown."""
+        """Render the chart twice. The sample that a plan or a prompt has shown is reused while it is still valid."""
         first = self._renderer.render_once(revision)
         shown = self.samples.get(self.spec.name)
         fits = shown is not None and (shown.inputs, shown.revision) == (self._inputs, revision)

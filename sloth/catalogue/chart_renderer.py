@@ -1,4 +1,4 @@
-"""Turns a chart into the objects that sloth applies: rendered, placed, patched and labelled."""
+"""Turns a chart into the objects that sloth applies: rendered, assigned to namespaces, patched and labelled."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ChartRenderer:
-    """One chart of the spec in one cluster. All methods raise SlothError."""
+    """Renders one chart of the spec for one cluster. All methods raise SlothError."""
 
     spec: AddonSpec
     chart: Chart
@@ -46,7 +46,7 @@ class ChartRenderer:
         return self._rendered[revision]
 
     def render_once(self, revision: int) -> Rendering:
-        """Return the same rendering in every call, with placed objects."""
+        """Return the cached rendering of `revision`, with namespaces assigned to the objects."""
         rendering = self.render_unplaced(revision)
         return replace(rendering, objects=self.place(rendering.objects))
 
@@ -68,7 +68,10 @@ class ChartRenderer:
             return None
 
     def finish(self, objects: Sequence[Object], *, whole: bool = True) -> tuple[list[Object], list[Object], list[Object]]:
-        """Return definitions, other objects and hooks: patched and labelled. `whole`: each patch must find its object."""
+        """Patch and label the objects, and return the CRDs, the other objects and the hooks.
+
+        With `whole`, each patch must match an object.
+        """
         count = len(self.definitions)
         named = [item if events_of(item) else labelled(item, self.spec.name) for item in objects if item["metadata"].get("name")]
         found = patched([*self.definitions, *named], self.spec, whole=whole)
@@ -82,7 +85,10 @@ class ChartRenderer:
         return [*members, *hooks]
 
     def own_definitions(self, definitions: Sequence[Object]) -> list[Object]:
-        """Like Helm, leave those alone that somebody else has installed: many charts bring the same ones."""
+        """Return the CRDs that this addon manages.
+
+        Like Helm, skip CRDs that someone else installed, because many charts ship the same CRDs.
+        """
         name, coming = self.spec.name, {identify(each) for each in self.coming}
         return [
             labelled(item, name)

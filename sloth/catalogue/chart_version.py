@@ -1,4 +1,4 @@
-"""Holds a chart of a repository at its version: without one, each `helm repo update` would lead to an upgrade."""
+"""Pins a repository chart without a `version` to its installed version, so that `helm repo update` causes no upgrade."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class VersionedEntry:
 
 
 def keep_chart_version(wanted: ExternalInstallation, client: Client, warn: Say) -> VersionedEntry:
-    """Return the entry, with the installed version if it lacks one. Raises ConfigError if that is unknown."""
+    """Return the spec entry, with the installed version if the entry has none. Raises ConfigError if that version is unknown."""
     spec = wanted.spec
     if not wanted.fetcher.lacks_version(spec):
         return VersionedEntry(spec)

@@ -1,4 +1,4 @@
-"""Which addons a spec asks for, in which versions, and in which order they are installed."""
+"""Determines which addons a spec asks for, their versions, and the order in which they are installed."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def _reveal(reference: Mapping[str, Any]) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Chosen:
-    """An addon as one cluster gets it."""
+    """An addon with the release and the settings that are selected for one cluster."""
 
     addon: Addon
     release: Release
@@ -94,7 +94,7 @@ class Chosen:
         return is_customized or not {"*", image} & set(self.addon.untainted)
 
     def at(self, cluster: Cluster) -> Chosen:
-        """With what depends on the cluster's machines and on its other addons."""
+        """Return a copy with the settings that depend on the cluster's machines and on its other addons."""
         known = {**self.cluster, **cloud_facts(self.spec, cluster), **ingress_facts(self.spec, cluster)}
         known |= proxy_facts(self.spec, cluster)
         if known["proxy.network"]:
@@ -125,7 +125,7 @@ class Chosen:
     def objects(
         self, delivery: Delivery, *, key: str = "", secrets: bool = False, chart: Chart | None = None, reveal: Reveal = _reveal
     ) -> list[dict[str, Any]]:
-        """Its Kubernetes objects. `delivery` has the images as they are on the nodes, and upstream's files.
+        """Render the addon's Kubernetes objects. `delivery` has the images as they are on the nodes, and upstream's files.
 
         `secrets`: `reveal` references to secrets, else they are `***`. `key`: for digests of them. `chart` renders upstream's
         chart; without it, its objects are left out. Raises ConfigError, CredentialsError.
@@ -152,7 +152,10 @@ class Chosen:
         return restarting(found, key)
 
     def installation(self, delivery: Delivery, key: str, fetcher: Fetcher) -> Installation | ExternalInstallation:
-        """For a cluster. Secrets, charts and repositories are read when it is installed or compared."""
+        """Build the addon's installation for a cluster.
+
+        Secrets, charts and repositories are read only when the addon is installed or compared.
+        """
         version = self.release.version
         if self.spec.external:
             wanted = ExternalInstallation(spec=self.spec, version=version, fetcher=fetcher, key=key, entries=self.entries)
@@ -216,7 +219,7 @@ class Chosen:
         return self.name in (UI, "garage") or has_secret_values or has_written_secrets(self.spec)
 
     def has_files(self, delivery: Delivery) -> bool:
-        """Whether this machine has upstream's files. A comparison without them would take their objects for deleted."""
+        """Return whether this machine has upstream's files. Without them, a comparison would treat their objects as deleted."""
         return {file["name"] for file in self.addon.files} <= {each.name for each in delivery.files if each.file}
 
     def _secret(self, name: str, reveal: Reveal) -> str:
@@ -224,13 +227,13 @@ class Chosen:
         return reveal(reference) if reference else ""
 
     def _files(self, delivery: Delivery) -> list[Any]:
-        """Content of upstream's files. None where this machine does not have them."""
+        """Return the parsed contents of upstream's files. Files that this machine does not have are left out."""
         names = {file["name"] for file in self.addon.files}
         found = [Path(delivery.local_path(each)) for each in delivery.files if each.name in names and each.file]
         return [json.loads(path.read_text(encoding="utf-8")) for path in found]
 
     def _upstream(self, file: Any, scope: Scope, chart: Chart | None) -> list[dict[str, Any]]:
-        """Objects of one of these files: a list of them, or a chart as a map of its files."""
+        """Return the objects of one upstream file, which is either a list of objects, or a chart as a map of its files."""
         if isinstance(file, dict):
             ours = _merge_values(filled(self.addon.chart, scope), self.implied)
             values = _merge_values(ours, self.spec.values.get("chart", {}))
@@ -252,14 +255,14 @@ def _find_wait_image(cluster: Cluster) -> str:
 
 
 def _merge_values(base: Any, over: Any) -> Any:
-    """As Helm merges values files. A `null` stays: it removes a default of the chart."""
+    """Merge two sets of values as Helm merges values files. A `null` is kept, because it removes a default of the chart."""
     if not (isinstance(base, Mapping) and isinstance(over, Mapping)):
         return over
     return {**base, **{name: _merge_values(base.get(name), value) for name, value in over.items()}}
 
 
 def _unique(objects: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Each object once, from the last file that has it: a chart may repeat the definitions of another file."""
+    """Remove duplicate objects, keeping the last of each. A chart may repeat the definitions of another file."""
     found = {(each["kind"], each["metadata"].get("namespace"), each["metadata"]["name"]): each for each in objects}
     return list(found.values())
 
@@ -299,7 +302,7 @@ def chosen(spec: ClusterSpec, version: str, *, strict: bool = True) -> list[Chos
 
 
 def facts(spec: ClusterSpec) -> Mapping[str, Any]:
-    """`${cluster.NAME}` in manifests."""
+    """Return the values of `${cluster.NAME}` in manifests."""
     network, service = spec.network, registry.managed(spec.kubernetes.distribution)
     return {
         "name": spec.name,
@@ -330,7 +333,7 @@ def defaults(distribution: str) -> tuple[str, ...]:
 
 
 def in_order(found: Sequence[Chosen]) -> list[Chosen]:
-    """By stage, and within a stage what others require first. Other software comes last, in the order of the spec."""
+    """Sort the addons by stage. Within a stage, dependencies come first, and external software comes last in the spec's order."""
     left = sorted(found, key=_turn)
     ordered: list[Chosen] = []
     while left:
@@ -347,7 +350,7 @@ def _turn(each: Chosen) -> tuple[int, bool, str]:
 
 
 def waves(ordered: Iterable[Chosen]) -> list[list[Chosen]]:
-    """Groups to install one after the other: an addon waits only for those that provide what it requires."""
+    """Split the addons into groups that are installed in sequence. An addon waits only for the addons that it depends on."""
     found: list[list[Chosen]] = [[]]
     for each in ordered:
         if any(set(each.addon.requires) & set(other.addon.provides) for other in found[-1]):
@@ -357,11 +360,11 @@ def waves(ordered: Iterable[Chosen]) -> list[list[Chosen]]:
 
 
 def missing(each: Addon, others: Collection[Addon]) -> list[str]:
-    """Capabilities that it requires and nothing provides."""
+    """Return the capabilities that the addon `each` requires, and that neither `others` nor the cluster provides."""
     there = BUILT_IN.union(*(other.provides for other in others))
     return [capability for capability in each.requires if capability not in there]
 
 
 def uses_helm(wanted: Iterable[Chosen]) -> bool:
-    """Whether the spec alone says that one of these is a chart."""
+    """Return whether the spec alone shows that an addon in `wanted` is a Helm chart."""
     return any(each.addon.chart or each.spec.chart for each in wanted)

@@ -1,4 +1,4 @@
-"""What the addons of clouds need to know about a cluster: `PROVIDER-ccm` for load balancers, `PROVIDER-csi` for volumes."""
+"""Provides the cluster facts that cloud addons need: `PROVIDER-ccm` for load balancers, `PROVIDER-csi` for volumes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ROLE_POOL = "pool"  # value of such an addon: its controller runs in this pool, 
 
 
 def provider_of(addon_spec: AddonSpec, *kinds: str) -> str:
-    """The cloud of such an addon; "" for any other."""
+    """Return the provider of a cloud addon (`PROVIDER-ccm` or `PROVIDER-csi`), or "" for any other addon."""
     name, _, kind = addon_spec.name.rpartition("-")
     return (
         name
@@ -33,19 +33,25 @@ def providers_with(spec: ClusterSpec, kind: str) -> list[str]:
 
 
 def finds_by_name(provider: str) -> bool:
-    """Whether that cloud's controller manager looks for a machine by the name of its node."""
+    """Return whether the cloud's controller manager looks up a machine by the name of its node."""
     cloud = registry.provider(provider)
     return isinstance(cloud, Cloud) and cloud.kubernetes.get("findsBy") == "name"
 
 
 def named_targets(spec: ClusterSpec) -> list[PoolSpec]:
-    """Pools whose machines get their nodes' names for such a controller. The prefix keeps them apart from other clusters'."""
+    """Return the pools whose machines are named after their nodes, for a controller that looks up machines by name.
+
+    The pool name's prefix keeps the machines apart from those of other clusters.
+    """
     clouds = [name for name in providers_with(spec, BALANCERS) if finds_by_name(name)]
     return [pool for pool in spec.pools if pool.provider in clouds and pool.name.startswith(f"{spec.name}-")]
 
 
 def balancer_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[str, str]:
-    """Exclude a node whose machine the controller would not find: some controllers fail on it."""
+    """Return the label that excludes a node from load balancers if the controller would not find the node's machine.
+
+    Some controllers fail on such a node.
+    """
     clouds = providers_with(spec, BALANCERS)
     found = provider in clouds and (not finds_by_name(provider) or machine.provider_id.endswith(f"/{machine.name}"))
     return {NO_BALANCERS_LABEL: ""} if clouds and not found else {}
@@ -60,7 +66,7 @@ def ingress_annotations(spec: ClusterSpec) -> dict[str, str]:
 
 
 def derive_values(provider: str, cluster: Cluster | None = None) -> dict[str, str]:
-    """Return the addons' values that the nodes' provider ids contain. Each is "" until a node exists."""
+    """Extract the addon values that the nodes' provider ids contain. Each value is "" until a node exists."""
     cloud = registry.provider(provider)
     pattern = re.compile(cloud.kubernetes.get("idValues", "") if isinstance(cloud, Cloud) else "")
     for node in cluster.nodes if cluster else ():
@@ -70,7 +76,7 @@ def derive_values(provider: str, cluster: Cluster | None = None) -> dict[str, st
 
 
 def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_name: str = "") -> Mapping[str, Any]:
-    """`${cluster.cloud.NAME}` in manifests; without a cluster, those of the cloud's example."""
+    """Return the values of `${cluster.cloud.NAME}` in manifests. Without `cluster`, use the cloud's example settings."""
     name = provider_of(addon_spec)
     cloud = registry.provider(name) if name else None
     if not isinstance(cloud, Cloud):
@@ -97,7 +103,7 @@ def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_n
 
 
 def _tolerations(addon_spec: AddonSpec, cluster: Cluster | None) -> list[dict[str, str]]:
-    """Let a controller run on control planes, and in the pool whose role it uses."""
+    """Return the tolerations that let a controller run on control-plane nodes and in the pool whose role it uses."""
     pools = [pool for pool in cluster.spec.pools if pool.name == addon_spec.values.get(ROLE_POOL)] if cluster else []
     taints = ["node-role.kubernetes.io/control-plane:NoSchedule", *(taint for pool in pools for taint in pool.taints)]
     parts = [taint.rpartition(":") for taint in taints]
@@ -112,7 +118,9 @@ def managed_region(spec: ClusterSpec) -> str:
 
 
 def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
-    """Addons whose StorageClass is the default beside cloud storage: as the spec says, else the first cloud's.
+    """Return the addons whose StorageClass is the default in a cluster with cloud storage.
+
+    The spec decides; otherwise the first cloud's addon is the default.
 
     Other storage without the value `default` always marks its class.
     """
@@ -128,7 +136,7 @@ def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
 
 
 def with_one_default(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:
-    """With `default: false` if another addon has the default class."""
+    """Return the addon's spec, with `default: false` if another addon provides the default StorageClass."""
     others = default_classes(spec)
     return (
         replace(addon_spec, values={**addon_spec.values, "default": False})

@@ -26,23 +26,23 @@ _SHORTEST = 6  # characters of a Secret's value that is searched for in other ob
 
 @dataclass(frozen=True, kw_only=True)
 class Comparison:
-    """`proposal` can be applied; `plan` can be shown."""
+    """The result of comparing an addon with the cluster: `proposal` is for applying, and `plan` is for display."""
 
     proposal: Proposal
     plan: AddonPlan
 
     @property
     def settled(self) -> bool:
-        """Whether everything is as it should be, also who owns which fields."""
+        """Whether the cluster matches the addon, including the ownership of fields."""
         return not self.plan.changes and all(map(_is_settled, self.proposal.changes))
 
     @property
     def ready(self) -> bool:
-        """Whether those of its objects that exist were ready when they were compared."""
+        """Whether the addon's existing objects were ready at the time of the comparison."""
         return all(health(change.live).word == "Current" for change in self.proposal.changes if change.object and change.live)
 
     def new_definitions(self) -> list[Object]:
-        """CustomResourceDefinitions that it creates or changes."""
+        """Return the CustomResourceDefinitions that the proposal creates or changes."""
         changes = self.proposal.changes
         return [each.object for each in changes if each.object and each.entry.kind == DEFINITION and each.action != "same"]
 
@@ -54,12 +54,12 @@ def _is_settled(change: Change) -> bool:
 
 
 def keyed_digest(key: str, value: object) -> str:
-    """A digest that says nothing about secrets in the value to those who do not have the cluster's record."""
+    """Return an HMAC of `value`, which reveals nothing about secrets in `value` to anyone without the cluster's state."""
     return hmac.digest(key.encode(), json.dumps(value, sort_keys=True).encode(), "sha256").hex()
 
 
 def describe_changes(changes: Sequence[Change], *, confidential: bool = False, open_values: object = None) -> list[ObjectChange]:
-    """`confidential`: the addon has or had secret references.
+    """Describe the changes for display, without secrets. `confidential` means that the addon has or had secret references.
 
     A template can put a secret anywhere, in any encoding, and nobody knows the previous one any more. So beside secret
     references, or a Secret that changes, only the paths of fields are shown.
@@ -98,7 +98,7 @@ def _shown(
 
 
 def _list_settings(values: object) -> Iterator[tuple[str, str]]:
-    """Yield the keys at every depth with their values, as a Field spells them."""
+    """Yield the keys and values at every depth of `values`, formatted as in a Field."""
     if isinstance(values, list):
         for item in values:
             yield from _list_settings(item)
@@ -117,7 +117,7 @@ def _repeats_settings(field: Field, written: Collection[tuple[str, str]]) -> boo
 
 
 def _secret_values(item: Object) -> Iterator[str]:
-    """Plain and in Base64."""
+    """Yield the values of a Secret, both as plain text and in Base64."""
     plain = [str(value) for value in (item.get("stringData") or {}).values()] if is_secret(item) else []
     for value in (item.get("data") or {}).values():
         with suppress(ValueError, TypeError):

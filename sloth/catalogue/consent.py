@@ -1,4 +1,4 @@
-"""What the user has allowed a run to destroy in addons. Every write of an addon passes here first."""
+"""Tracks which data the user has allowed a run to destroy in addons. Every write of an addon is checked here first."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ _KEEP_VALUE = "To keep a value, give it to the addon in `secrets` or `values`."
 
 
 class Consent:
-    """`confirm` raises unless the user says yes; without it nobody can be asked. `lose_data` needs no question.
+    """The user's consent to data loss in addons.
+
+    `confirm` raises unless the user says yes; without `confirm`, nobody can be asked. With `lose_data`, no question is needed.
 
     `shown`: the losses that were listed before the first change. They need no further question, and no other loss is allowed.
     """
@@ -56,7 +58,7 @@ class Consent:
             self._agreed.update(losses)
 
     def announce(self, addon: str, losses: Sequence[AddonLoss], say: Say) -> None:
-        """Do what `require` does, then name each loss once. Call it right before the write."""
+        """Call `require`, then report each loss once. Call this method right before the write."""
         self.require(addon, losses)
         for loss in losses:
             if loss not in self._announced:
@@ -65,13 +67,13 @@ class Consent:
 
 
 def select_consenting(addons: AddonLosses) -> dict[str, list[AddonLoss]]:
-    """Return the losses that need consent, and only the addons that have such."""
+    """Return the losses that need consent, by addon. Addons without such losses are omitted."""
     found = {name: [loss for loss in dict.fromkeys(losses) if loss.needs] for name, losses in addons.items()}
     return {name: losses for name, losses in found.items() if losses}
 
 
 def needs_flag(addons: AddonLosses) -> bool:
-    """Return whether a yes is not enough for one of these losses."""
+    """Return whether one of the losses needs `--allow-data-loss`, because a confirmation is not enough."""
     return any(loss.needs == "lose-volumes" for losses in addons.values() for loss in losses)
 
 
@@ -85,7 +87,7 @@ def describe_losses(addons: AddonLosses) -> list[str]:
 
 
 def refuse_addons(addons: AddonLosses, *, late: bool = False) -> KubernetesError:
-    """Return the refusal of these losses. `late`: they were not listed before the run's first change."""
+    """Return the error that refuses these losses. `late` means that they were not listed before the run's first change."""
     advice = UNLISTED if late else f"To accept these losses, add {ALLOW_DATA_LOSS} to `sloth up`, `sloth app` or `sloth addons`."
     return KubernetesError(
         "addons/data-loss",

@@ -19,7 +19,7 @@ _KEYS = {
 
 
 def merge_custom(value: Any, patch: Any, field: str = "") -> Any:
-    """The value with the patch on top. New items of a list come last."""
+    """Return `value` with `patch` merged into it. New items of a list come last."""
     if isinstance(patch, Mapping):
         old = value if isinstance(value, Mapping) else {}
         kept = {key: item for key, item in old.items() if key not in patch}
@@ -37,6 +37,6 @@ def merge_custom(value: Any, patch: Any, field: str = "") -> Any:
 
 
 def _find_key(field: str, patch: Sequence[Any]) -> str:
-    """The field that tells the items of this list apart, if all items of the patch have it."""
+    """Return the key that identifies the items of the list `field`, or "" unless all items of `patch` have the key."""
     keys = _KEYS.get(field, ())
     return next((key for key in keys if all(isinstance(item, Mapping) and key in item for item in patch)), "")

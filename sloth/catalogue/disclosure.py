@@ -1,4 +1,4 @@
-"""Says which secrets addons put into the cluster, by their references."""
+"""Lists the secrets that addons store in the cluster, by their references."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.catalogue.choice import Chosen
 
 
 def stored_secrets(addons: Iterable[Chosen]) -> list[dict[str, str]]:
-    """`addon`, `value` and `source` of each, for a plan."""
+    """Return the `addon`, `value` and `source` of each secret that the addons store, for display in a plan."""
     return [
         {"addon": each.name, "value": name, "source": _source(ref)}
         for each in addons
@@ -19,5 +19,5 @@ def stored_secrets(addons: Iterable[Chosen]) -> list[dict[str, str]]:
 
 
 def _source(ref: Mapping[str, Any]) -> str:
-    """Of a command only the program: its arguments may be confidential."""
+    """Describe where a secret comes from. For a command, name only the program, because the arguments may be confidential."""
     return " ".join(f"{kind} {place if isinstance(place, str) else place[0]}" for kind, place in ref.items())

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
 
 class ExternalAddon:
-    """Its objects for one cluster at one moment. Creating it fetches and renders; raises SlothError."""
+    """An external addon's objects for one cluster. The constructor fetches and renders the source, and raises SlothError."""
 
     failure: FailedDeploy | None = None  # for the record, after `install` has failed
     is_rolled_back = False  # whether that failure has replaced the new version with the earlier version
@@ -117,12 +117,15 @@ class ExternalAddon:
         return restarting(patched([labelled(each, self._name) for each in placed], self._spec), self._key)
 
     def _hooks(self, moment: str) -> list[Object]:
-        """Those that run before (`pre`) or after (`post`) the objects are applied."""
+        """Return the hooks that run before (`pre`) or after (`post`) the objects are applied."""
         revision = self._revision
         return hooks_for(f"{moment}-{revision.operation}", revision.list_hooks(moment)) if revision else []
 
     def compare(self, say: Say) -> Comparison:
-        """Raises KubernetesError if someone else has installed it; ApiError, ManyErrors."""
+        """Compare the addon with the cluster.
+
+        Raises KubernetesError if someone else has installed the addon; also raises ApiError or ManyErrors.
+        """
         proposal = self._propose(say, hooks_pending=bool(self._hooks("pre")))
         release = self._release if self._chart else None
         refuse_foreign(self._name, proposal, self._client, release=release)
@@ -169,7 +172,7 @@ class ExternalAddon:
         return found
 
     def _propose(self, say: Say, *, hooks_pending: bool = False) -> Proposal:
-        """Objects that the server can only judge after earlier addons or hooks are predicted."""
+        """Plan the changes. Predict the change of an object that the server can only validate after earlier addons or hooks."""
         objects = without_placeholders(self._objects, self._client)  # each time: a hook may have filled one in
         objects = keep_ignored(objects, self._spec.ignore, self._client)
         own = defined_kinds(objects)
@@ -204,7 +207,7 @@ class ExternalAddon:
         return list_helm_managers(self._objects, self._client) if self._revision.operation in ("adopt", "upgrade") else HELM
 
     def _postponed(self, errors: Sequence[SlothError], objects: Sequence[Object], *, hooks_pending: bool) -> list[Object]:
-        """The objects of these errors. Raises those that waiting cannot mend."""
+        """Return the objects that caused `errors`, to apply them later. Raises the errors that waiting cannot fix."""
         accounts = {DEFAULT, *(name_of(each) for each in objects if each["kind"] == "ServiceAccount")}
         redefined = defined_kinds(self._earlier.definitions)
         by_origin: dict[str, list[Object]] = {}
@@ -295,7 +298,10 @@ class ExternalAddon:
             each.complete(self._client)
 
     def _accept_changes_of_hooks(self, release: Release, consent: Consent, say: Say) -> Release:
-        """A post hook may patch the chart's objects, such as a webhook's `failurePolicy`. The next run must not undo that."""
+        """Keep the changes that post hooks made to the chart's objects, so that the next run does not undo them.
+
+        For example, a hook may patch a webhook's `failurePolicy`.
+        """
         changes = [each for each in self._propose(lambda _: None).changes if each.action == "change" and each.result]
         applied = {identify(each.result): each.result for each in changes if each.result}
         patched_by_hooks = [each for each in release.objects if identify(each) in applied]
@@ -342,6 +348,6 @@ def _hook_change(event: str, hook: Object) -> ObjectChange:
 
 
 def _with_random(change: ObjectChange, revision: Revision) -> ObjectChange:
-    """A random name is not shown: the next rendering has another one."""
+    """Mark the random fields of a change. A random name is hidden, because the next rendering produces another name."""
     paths = revision.random.get((change.kind, change.namespace, change.name), ())
     return replace(change, random=tuple(map(path_text, paths)), name="(random name)" if RANDOM_NAME in paths else change.name)

@@ -1,4 +1,4 @@
-"""What the addon `external-dns` takes from `spec.network.dns`, unless it names a provider of its own.
+"""Configures the addon `external-dns` from `spec.network.dns`, unless the addon names its own provider.
 
 Every flag of external-dns is also a variable (`DefaultEnvars` in its pkg/apis/externaldns/types.go), which keeps keys out of
 arguments.
@@ -21,7 +21,7 @@ def follows_field(addon_spec: AddonSpec) -> bool:
 
 
 def with_dns(addon_spec: AddonSpec, dns: DnsSpec) -> AddonSpec:
-    """With the field's provider, zone and credential. The addon's own `zone` and `token` win."""
+    """Return the addon's spec with the provider, zone and credential of `dns`. The addon's own `zone` and `token` win."""
     if not follows_field(addon_spec) or dns.provider not in SERVICES:
         return addon_spec
     provider = "pdns" if dns.provider == "powerdns" else dns.provider
@@ -30,7 +30,7 @@ def with_dns(addon_spec: AddonSpec, dns: DnsSpec) -> AddonSpec:
 
 
 def dns_facts(addon_spec: AddonSpec, dns: DnsSpec, token: str) -> dict[str, Any]:
-    """`${cluster.dns.NAME}` in its manifests, after `with_dns`. Other addons get nothing."""
+    """Return the values of `${cluster.dns.NAME}` for external-dns, or nothing for other addons. Call `with_dns` first."""
     if addon_spec.name != NAME:
         return {}
     variables = _variables(addon_spec.values.get("provider", ""), with_defaults(dns.provider, dns.options), dns.zone, token)

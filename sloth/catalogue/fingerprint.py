@@ -1,4 +1,4 @@
-"""Converts the fingerprint, which chart revisions of sloth 0.1 have in place of a baseline."""
+"""Converts the fingerprint of a chart revision from sloth 0.1 to the baseline that later revisions have."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the folder of an addon. `addon.schema.json` describes its `addon.yaml`. See docs/contributing/write-an-addon.md."""
+"""Reads the directory of an addon. `addon.schema.json` describes `addon.yaml`. See docs/contributing/write-an-addon.md."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ class Release:
     listed_as: str = ""  # of a patch that the catalogue does not list: the version whose entry stands for it
 
     def supports(self, kubernetes: str) -> bool:
-        """Whether it is known to work on this Kubernetes version (`1.36` or `v1.36.3`)."""
+        """Return whether the release is known to work on this Kubernetes version (`1.36` or `v1.36.3`)."""
         return not self.refusal(kubernetes) and _minor(kubernetes) <= _minor(self.kubernetes[1])
 
     def refusal(self, kubernetes: str) -> str:
-        """Return why it cannot work on this Kubernetes version, or "". A version above its range is only untested."""
+        """Return why the release cannot work on this Kubernetes version, or "". A version above the range is only untested."""
         if _minor(kubernetes) < _minor(self.kubernetes[0]):
             return f"needs Kubernetes {self.kubernetes[0]} or later"
         if self.broken_since and _minor(kubernetes) >= _minor(self.broken_since):
@@ -51,7 +51,7 @@ class Release:
 
 @dataclass(frozen=True, kw_only=True)
 class Addon:
-    """An `addon.yaml`."""
+    """The definition of an addon, as read from its `addon.yaml`."""
 
     name: str
     summary: str
@@ -101,7 +101,7 @@ class Addon:
         return [release for release in self.releases if not release.refusal(kubernetes)]
 
     def refusals(self, kubernetes: str) -> str:
-        """Return why the other releases fail there."""
+        """Return the reasons why the unusable releases fail on this Kubernetes version."""
         failing = [release for release in self.releases if release.refusal(kubernetes)]
         return "; ".join(f"{release.version} {release.refusal(kubernetes)}" for release in failing)
 
@@ -132,7 +132,10 @@ class Addon:
         return current if is_ahead else best
 
     def refuse_leap(self, release: Release, installed: str) -> None:
-        """Some releases can only be reached from their predecessor. Raises UsageError."""
+        """Raise UsageError if `installed` cannot be upgraded to `release` in one step.
+
+        Some releases can only be reached from their predecessor.
+        """
         if release.oldest and installed and numbers(installed) < numbers(release.oldest):
             raise UsageError(
                 "addons/too-far",
@@ -142,26 +145,26 @@ class Addon:
             )
 
     def included_in(self, spec: ClusterSpec) -> bool:
-        """Whether the cluster's distribution installs it itself."""
+        """Return whether the cluster's distribution installs this addon itself."""
         if service := registry.managed(spec.kubernetes.distribution):
             return self.name in service.included
         return any(is_enabled(component, spec) for component in self.bundled_as(spec.kubernetes.distribution))
 
     def bundled_as(self, distribution: str) -> list[Component]:
-        """Return the components of that distribution that take its place, in any version."""
+        """Return the components of `distribution` that replace this addon, in any version of the distribution."""
         if distribution in self.included:
             return [Component(self.included[distribution], self.name, self.provides)]
         return [component for component in BUNDLED.get(distribution, ()) if component.addon == self.name]
 
     def secrets(self) -> frozenset[str]:
-        """Names of values that are references to secrets."""
+        """Return the names of the values that are references to secrets."""
         return frozenset(name for name, value in self.values.get("properties", {}).items() if value.get("secret"))
 
     def defaults(self) -> dict[str, Any]:
         return {name: value["default"] for name, value in self.values.get("properties", {}).items() if "default" in value}
 
     def needs(self, release: Release) -> list[Need]:
-        """Its images and files, with every way to get them."""
+        """Return the images and files that `release` needs, with every method to obtain each."""
         return [*(self._image(image, release) for image in self.images), *(_file(file, release) for file in self.files)]
 
     def _image(self, image: Mapping[str, Any], release: Release) -> Need:
@@ -188,7 +191,7 @@ class Addon:
         )
 
     def probe(self, given: Mapping[str, str]) -> Mapping[str, Any]:
-        """An entry of `ready`, with the object of a dry run."""
+        """Return an entry of `ready`. If the entry is a dry run, load its object from the named file."""
         if "dryRun" not in given:
             return given
         import yaml
@@ -196,13 +199,16 @@ class Addon:
         return {"dryRun": yaml.safe_load((self.folder / given["dryRun"]).read_text(encoding="utf-8"))}
 
     def manifests(self) -> Iterator[tuple[str, str]]:
-        """Name and text of each file with objects, in order."""
+        """Yield the name and text of each manifest file, in order."""
         for path in sorted((self.folder / "manifests").glob("*.yaml")):
             yield f"{self.folder.name}/manifests/{path.name}", path.read_text(encoding="utf-8")
 
 
 def _file(file: Mapping[str, Any], release: Release) -> Need:
-    """A file without an address fails only when it must be downloaded: its cluster can still use a mirror, or be deleted."""
+    """Return the Need for an upstream file.
+
+    A file without a URL fails only when it must be downloaded, so that the cluster can still use a mirror or be deleted.
+    """
     version, url = file.get("version", release.version), file.get("url", "")
     if release.listed_as and not isinstance(url, str) and version not in url:  # a chart with numbers of its own
         version = release.listed_as
@@ -224,24 +230,24 @@ def _source(name: str, version: str) -> str:
 
 
 def sources() -> Path:
-    """Folder with the Go modules of all addons."""
+    """Return the directory with the Go modules of all addons."""
     return registry.addons_folder() / SOURCE
 
 
 @cache
 def addon(name: str) -> Addon:
-    """An addon of the catalogue. Raises UsageError for an unknown name."""
+    """Load an addon of the catalogue. Raises UsageError for an unknown name."""
     return read(registry.addon(name))
 
 
 @cache
 def read_template(name: str) -> Addon:
-    """Read one of `TEMPLATES`. They are not among the addons' names, which a spec cannot give to a chart."""
+    """Read one of `TEMPLATES`. Templates are not among the catalogue's addon names, which a spec cannot give to a chart."""
     return read(registry.addons_folder() / name, "template.yaml")
 
 
 def addon_of(addon_spec: AddonSpec) -> Addon:
-    """The addon of an entry in the spec; an external one has no more than a name and a version."""
+    """Return the addon definition for an entry in the spec. An external addon has only a name and a version."""
     if not addon_spec.external:
         return addon(addon_spec.name)
     if addon_spec.use:
@@ -270,7 +276,10 @@ def name_image_version(image: str) -> str:
 
 
 def with_template(addon_spec: AddonSpec) -> AddonSpec:
-    """Complete an entry that uses a template. One without a source may have the template's name in place of `use`."""
+    """Fill in `use` and `namespace` of an entry that uses a template.
+
+    An entry without a source may be named after the template instead of setting `use`.
+    """
     if addon_spec.name in TEMPLATES and not addon_spec.external:
         addon_spec = replace(addon_spec, use=addon_spec.name)
     return replace(addon_spec, namespace=addon_spec.namespace or addon_spec.name) if addon_spec.use else addon_spec
@@ -286,17 +295,17 @@ def is_catalogue_chart(name: str) -> bool:
 
 
 def has_pods(name: str) -> bool:
-    """Whether it always has pods. An external addon may be a few settings only, and snapshots need only a CronJob."""
+    """Return whether the addon always has pods. An external addon may be only settings, and snapshots need only a CronJob."""
     return in_catalogue(name) and bool(addon(name).images) and "snapshots" not in addon(name).provides
 
 
 def catalogue() -> list[Addon]:
-    """All addons, in the order in which they would be installed."""
+    """Return all addons, in the order in which they would be installed."""
     return sorted(map(addon, registry.names("addons")), key=lambda each: (STAGES.index(each.stage), each.name))
 
 
 def read(folder: Path, file: str = "addon.yaml") -> Addon:
-    """Parse a folder that matches the schema."""
+    """Read an addon's definition from `folder`. The definition must match the schema."""
     import yaml
 
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 def with_rpc_secret(objects: Sequence[Object], key: str, client: Client) -> list[Object]:
-    """Return the addon's objects with the secret. A secret in use stays, because a pod with another one could not join."""
+    """Return the addon's objects with the RPC secret.
+
+    An existing secret is kept, because a pod with a different secret could not join.
+    """
     secret = next(item for item in objects if item["kind"] == "Secret")
     (live,) = look_up([secret], client)
     present = b64decode(((live or {}).get("data") or {}).get("secret", "")).decode()

@@ -88,7 +88,7 @@ def _has_only_copy(live: Object, generated: Collection[SecretKey] | None, client
 
 
 def name_kept(proposal: Proposal) -> list[str]:
-    """Return the note about the objects that stay although they leave the addon, if there are any."""
+    """Return a note about the objects that are kept although the addon no longer includes them, if there are any."""
     kept = [
         change.entry for change in proposal.changes if change.action == "keep" and change.entry.kind not in KINDS_WITH_CONTENT
     ]
@@ -96,7 +96,7 @@ def name_kept(proposal: Proposal) -> list[str]:
 
 
 def list_losses(proposal: Proposal, client: Client, *, narrowing: Needs = "yes") -> list[AddonLoss]:
-    """Return what the proposal destroys. `narrowing`: what a definition needs to lose fields that no object uses."""
+    """Return the losses that the proposal causes. `narrowing` is the consent that a CRD needs to lose unused fields."""
     found = []
     for change in proposal.changes:
         if change.live:
@@ -122,7 +122,7 @@ def rate_loss(loss: Loss, written: Object, client: Client) -> AddonLoss:
 
 
 def describe_narrowing(live: Object, wanted: Object, needs: Needs = "yes") -> list[AddonLoss]:
-    """Return the loss of a definition that `wanted` narrows; nothing for other objects."""
+    """Return a loss if `wanted` removes fields from the CRD `live`. Return nothing for other objects."""
     paths = list_narrowed(live, wanted) if live["kind"] == DEFINITION else []
     if not paths:
         return []
@@ -135,7 +135,7 @@ def _shorten(paths: Sequence[str]) -> str:
 
 
 def find_staying_definitions(definitions: Sequence[Object], client: Client) -> dict[str, str]:
-    """Return a note, by name, for each definition of `crds/` that is left as it is, as Helm leaves them all.
+    """Return a note, by name, for each CRD in `crds/` that is left unchanged, as Helm does with all such CRDs.
 
     Those are older ones, which only take fields away, and those that would cost an object a field or make it invalid.
     """

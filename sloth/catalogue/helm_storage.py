@@ -25,7 +25,7 @@ _MAX_BYTES = 64 << 20  # a Secret of 1 MiB can unpack to a thousand times that
 
 
 def name_secret(release: str, revision: int) -> str:
-    """Return the name under which Helm looks for a revision."""
+    """Return the name of the Secret in which Helm stores a revision."""
     return f"sh.helm.release.v1.{release}.v{revision}"
 
 
@@ -37,7 +37,10 @@ def unpack_release(secret: Object) -> Object:
 
 
 def find_other_releases(own: ReleaseIdentity, hooks: Sequence[Object], client: Client) -> dict[Identity, str]:
-    """Return `namespace/name` of another release for each of these hooks that has one. Hooks carry no mark of their release."""
+    """Return, for each hook that another release also has, that release's `namespace/name`.
+
+    Hooks carry no mark of their release.
+    """
     if not hooks:
         return {}
     names = set(map(name_of, hooks))
@@ -56,7 +59,7 @@ def find_other_releases(own: ReleaseIdentity, hooks: Sequence[Object], client: C
 
 
 def list_manifest(manifest: str) -> Iterator[Object]:
-    """Yield the named objects of a stored manifest, with all values as texts."""
+    """Yield the named objects of a stored manifest, with all values as strings."""
     import yaml  # slow to import, and most releases have only sloth's revisions
 
     for text in re.split(r"^---\s*$", manifest, flags=re.MULTILINE):

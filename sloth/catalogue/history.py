@@ -1,4 +1,4 @@
-"""The way back to an earlier revision of an addon."""
+"""Rolls an addon back to an earlier revision."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 
 class _Rollback:
-    """The way back to one state. Definitions of custom kinds stay: their objects need them."""
+    """A rollback to one revision. CRDs are not rolled back, because their objects need them."""
 
     def __init__(self, spec: AddonSpec, target: Target, client: Client, seal: Seal, key: str) -> None:
         name = spec.name
@@ -119,7 +119,10 @@ def go_back(
     consent: Consent,
     silent: Sequence[str] = (),
 ) -> bool:
-    """Apply that state again, with a chart's rollback hooks, and wait until it is ready. Raises KubernetesError, ApiError."""
+    """Apply the revision `target` again, with a chart's rollback hooks, and wait until the addon is ready.
+
+    Raises KubernetesError, ApiError.
+    """
     name = spec.name
     seconds = stretched(spec.timeout or live.INSISTING)
     rollback = _Rollback(spec, target, client, seal, key)

@@ -1,4 +1,4 @@
-"""Carries what a post hook has changed in an object over into the object's manifest."""
+"""Copies the changes that a post hook has made to an object into the object's manifest."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from sloth.kube.secret_data import as_stored
 
 
 def with_changes_of(live: Object, item: Object, applied: Object) -> Object:
-    """Return the manifest `item`, which the server would make `applied`, with the other values that its fields have in `live`."""
+    """Return the manifest `item`, updated with the values of its fields that differ between `live` and `applied`.
+
+    `applied` is the object that the server would make from `item`.
+    """
     return dict(_merge(as_stored(item), applied, live))
 
 

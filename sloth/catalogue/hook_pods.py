@@ -1,4 +1,4 @@
-"""Says what is wrong with the pods of a hook. It quotes no log: a program may print secrets that sloth does not know."""
+"""Describes the problems of a hook's pods. Logs are not quoted, because they may contain secrets unknown to sloth."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ _STARTING = ("ContainerCreating", "PodInitializing")
 
 
 def find_problems(live: Object, client: Client) -> list[str]:
-    """Of a Pod, or of the latest pod of a Job. Nothing if the API does not say: the hook's own result counts."""
+    """Return the problems of a Pod, or of a Job's latest pod.
+
+    Return nothing if the API request fails, because the hook's own result decides.
+    """
     from sloth.kube.streams.pod_requests import selector
 
     namespace = live["metadata"]["namespace"]

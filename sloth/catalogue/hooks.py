@@ -51,7 +51,10 @@ _ATTEMPT = "sloth.dev/hook-of"  # annotation of a Job or Pod: the event and the 
 
 @dataclass(frozen=True)
 class HookRun:
-    """For whom hooks run. `inputs`: as in a revision's state. `timeout`: seconds for each hook; 0 for the default."""
+    """The settings for running a release's hooks. `inputs` is the digest from the revision's state.
+
+    `timeout` is the limit for each hook in seconds, or 0 for the default.
+    """
 
     release: ReleaseIdentity
     inputs: str
@@ -62,17 +65,17 @@ class HookRun:
 
 
 def events_of(item: Object) -> list[str]:
-    """When it runs; nothing for an object that is no hook."""
+    """Return the events on which a hook runs, or nothing for an object that is not a hook."""
     return _words(item, HOOK)
 
 
 def policies_of(item: Object) -> list[str]:
-    """When it is deleted."""
+    """Return the policies that say when a hook is deleted."""
     return _words(item, "helm.sh/hook-delete-policy") or [_BEFORE]
 
 
 def weight_of(item: Object) -> int:
-    """As Go reads a number: anything else is 0."""
+    """Parse a hook's weight as Go parses a number. Any other text gives 0."""
     text = _annotation(item, "helm.sh/hook-weight")
     return int(text) if re.fullmatch(r"[-+]?[0-9]{1,18}", text) else 0
 
@@ -86,26 +89,26 @@ def _words(item: Object, name: str) -> list[str]:
 
 
 def hooks_for(event: str, hooks: Iterable[Object]) -> list[Object]:
-    """Those of one event, in the order in which they run. Helm has sorted them by kind already."""
+    """Return the hooks of one event, in the order in which they run. Helm has already sorted them by kind."""
     found = [each for each in hooks if event in events_of(each)]
     return sorted(found, key=lambda each: (weight_of(each), each["metadata"].get("name") or ""))
 
 
 def name_hooks(hooks: Iterable[Object]) -> str:
-    """`Job migrate, Secret key`."""
+    """Format the hooks as a list such as `Job migrate, Secret key`."""
     return ", ".join(dict.fromkeys(f"{each['kind']} {name_of(each)}" for each in hooks))
 
 
 @dataclass(frozen=True)
 class Replacements:
-    """What becomes of the objects that exist under the names of hooks. Helm would delete them all."""
+    """What happens to existing objects that have the same names as hooks. Helm would delete them all."""
 
     staying: set[Identity]  # are used as they are
     losses: list[AddonLoss]  # by replacing the others
 
 
 def judge_replacements(release: ReleaseIdentity, hooks: Sequence[Object], client: Client) -> Replacements:
-    """Find what running these hooks would destroy, and which of them can do with the object that exists."""
+    """Find what running these hooks would destroy, and which hooks can use the existing object instead."""
     pairs = zip(hooks, look_up(hooks, client), strict=True)
     existing = [(hook, live) for hook, live in pairs if live and not live["metadata"].get("deletionTimestamp")]
     staying = {identify(hook) for hook, _ in existing if is_namespace(hook)}  # others may live there
@@ -134,7 +137,7 @@ def judge_replacements(release: ReleaseIdentity, hooks: Sequence[Object], client
 
 
 def _find_other_owners(release: ReleaseIdentity, objects: Sequence[Object], client: Client) -> dict[Identity, str]:
-    """Return the other addon or release of each live object that has one. Definitions are shared, and ended Jobs are spent."""
+    """Return the other addon or release that owns each live object. Skip CRDs, which are shared, and finished Jobs."""
     objects = [live for live in objects if live["kind"] != DEFINITION and not _has_ended(live)]
     owners = find_other_releases(release, list(filter(events_of, objects)), client)
     for live in objects:
@@ -190,7 +193,7 @@ def find_running_hook(run: HookRun, event: str, hooks: Sequence[Object], client:
 
 
 def run_hooks(run: HookRun, event: str, hooks: Sequence[Object], client: Client, say: Say, *, consent: Consent) -> None:
-    """Run them one after the other; Jobs and Pods must succeed. Raises KubernetesError, UsageError, ApiError.
+    """Run the hooks of `event` in sequence. Jobs and Pods must succeed. Raises KubernetesError, UsageError, ApiError.
 
     A hook that is still running is awaited, and those before it are not repeated: it may be using their objects.
     """
@@ -246,7 +249,7 @@ def _report(say: Say, addon: str, hook: Object, problem: str) -> None:
 
 
 def _can_continue(addon: str, hook: Object, live: Object, client: Client) -> bool:
-    """Whether the Job or Pod of an earlier run has not ended, and can become this one."""
+    """Return whether the Job or Pod of an earlier run is still running and can be reused for `hook`."""
     from sloth.kube import ApiError
     from sloth.kube.applying.manifests import Manifest, for_apply
 
@@ -274,7 +277,7 @@ def _create(addon: str, hook: Object, client: Client) -> Object:
 
 
 def _wait_for_end(live: Object, client: Client, report: Say, seconds: float) -> str:
-    """Why it failed, or nothing. Problems of its pods go to `report` meanwhile, each once."""
+    """Wait until the hook ends, and return why it failed, or "". Meanwhile, pass each problem of its pods to `report` once."""
     if _resource(live) not in _RUNNING:
         return ""
     start, version = time.monotonic(), live["metadata"]["resourceVersion"]
@@ -295,7 +298,9 @@ def _wait_for_end(live: Object, client: Client, report: Say, seconds: float) -> 
 
 
 def _watch(live: Object, version: str, client: Client) -> tuple[Object | None, str]:
-    """The object when it ends or after a short time, and where to watch on. None if it was deleted before its end.
+    """Watch a hook until it ends or a short time has passed. Return the object and the resource version from which to continue.
+
+    The object is None if it was deleted before it ended.
 
     Only a watch sees how a Job ends that is deleted at once, by `ttlSecondsAfterFinished: 0`.
     """
@@ -328,7 +333,7 @@ def _has_succeeded(live: Object) -> bool:
 
 
 def _why_failed(live: Object) -> str:
-    """Nothing for a Job or Pod that has not failed."""
+    """Return why a Job or Pod failed, or "" if it has not failed."""
     status = live.get("status") or {}
     condition = _conditions(status).get("Failed", {})
     if condition or status.get("phase") == "Failed":
@@ -337,7 +342,7 @@ def _why_failed(live: Object) -> str:
 
 
 def _delete_by_policy(hook: Object, policy: str, client: Client) -> None:
-    """Definitions are never deleted: all their objects would go too."""
+    """Delete the hook if it has the delete policy `policy`. CRDs are never deleted, because all their objects would be too."""
     if hook["metadata"].get("name") and policy in policies_of(hook) and hook["kind"] != DEFINITION:
         _delete(hook, client)
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class _Live:
-    """A part of a live object, with the managed fields there. None: not owned."""
+    """A part of a live object, with the fields that sloth (`ours`) and others (`theirs`) manage there. None means not owned."""
 
     value: Any = None
     ours: Mapping[str, Any] | None = None
@@ -43,14 +43,14 @@ class _Live:
         return _Live(value, (self.ours or {}).get(step), (self.theirs or {}).get(step))
 
     def to_send(self) -> Any:
-        """Return what keeps this part as it is; None to leave it out."""
+        """Return the value to apply so that this part stays unchanged, or None to omit the part."""
         if self.ours is not None:
             return extract(self.value, self.ours)
         return self.value if self.theirs is None else None
 
 
 def keep_ignored(objects: Sequence[Object], rules: Sequence[IgnoreRule], client: Client) -> list[Object]:
-    """Return the objects so that applying them changes no ignored field. New objects stay whole."""
+    """Return the objects, adjusted so that applying them changes no ignored field. New objects keep all their fields."""
     found = list(objects)
     covered = [index for index, item in enumerate(objects) if _list_paths(item, rules)]
     for index, live in zip(covered, look_up([objects[index] for index in covered], client), strict=True):
@@ -106,7 +106,10 @@ def _keep(wanted: Any, live: _Live, path: str) -> Any:
 
 
 def _keep_in_map(wanted: Object | None, live: _Live, path: str) -> Object | None:
-    """Keys may contain dots, as `tls.crt` does, so the keys that exist decide where the path is split."""
+    """Preserve the live value at `path` in a map.
+
+    Keys may contain dots, as `tls.crt` does, so the existing keys decide where the path is split.
+    """
     found = dict(wanted or {})
     for key in {**found, **(live.value if isinstance(live.value, dict) else {})}:
         if not path.startswith(f".{key}"):

@@ -1,4 +1,4 @@
-"""Whether a cluster has an ingress controller, and at which address it is reached."""
+"""Determines whether a cluster has an ingress controller, and at which address the controller is reached."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 
 def has_ingress(spec: ClusterSpec) -> bool:
-    """Whether the spec names an addon for it, or the distribution includes one that is not disabled."""
+    """Return whether the spec has an ingress addon, or the distribution includes a controller that is not disabled."""
     named = [addon_of(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
     return has_bundled_ingress(spec) or any(INGRESS in declared.provides for declared in named)
 
@@ -111,7 +111,10 @@ def _find_listening_pools(spec: ClusterSpec) -> tuple[str, list[PoolSpec]]:
 
 
 def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
-    """`${cluster.ingress.NAME}` in manifests: one of `ip`, `hostname` and `service` says what the status of Ingresses gets."""
+    """Return the values of `${cluster.ingress.NAME}` in manifests.
+
+    One of `ip`, `hostname` and `service` gives the address for the status of Ingresses.
+    """
     addon, values = addon_of(addon_spec), addon_spec.values
     if INGRESS not in addon.provides:
         return {}
@@ -126,7 +129,7 @@ def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
 
 
 def tcp_facts(spec: ClusterSpec, proxy_network: str = "") -> dict[str, list[Any]]:
-    """`${cluster.tcp.NAME}` in Traefik's manifests: what its further ports add to their lists."""
+    """Return the values of `${cluster.tcp.NAME}` in Traefik's manifests: the list entries for its additional TCP ports."""
     numbers = next((entry.values.get("tcpPorts", ()) for entry in spec.addons if entry.name == "traefik"), ())
     ports = {name_entry_point(port): port for port in numbers}
     arguments = [f"--entryPoints.{name}.address=:{port}" for name, port in ports.items()]

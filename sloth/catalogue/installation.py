@@ -1,4 +1,4 @@
-"""An addon as one cluster is to have it."""
+"""Describes the desired installation of an addon in one cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Installation:
-    """One of the catalogue. `objects` may ask the cluster: a chart depends on its version and kinds."""
+    """A catalogue addon to install. `objects` may query the cluster, because a chart depends on its version and kinds."""
 
     name: str
     objects: Callable[[Client], Sequence[Object]]
@@ -37,7 +37,7 @@ class Installation:
 
 @dataclass(frozen=True, kw_only=True)
 class ExternalInstallation:
-    """One that is not in the catalogue."""
+    """An addon to install that is not in the catalogue."""
 
     spec: AddonSpec
     version: str
@@ -62,5 +62,5 @@ class Earlier:
 
 
 def has_written_secrets(spec: AddonSpec) -> bool:
-    """Whether its values or patches contain a secret itself instead of a reference."""
+    """Return whether the addon's values or patches contain a secret itself instead of a reference."""
     return any(find_secrets([spec.values, *spec.patches]))

@@ -61,7 +61,7 @@ class _Field:
 
     @property
     def restarts_pods(self) -> bool:
-        """Whether it is an annotation of pods, which a chart makes random so that each upgrade restarts them."""
+        """Whether the field is a pod annotation, which a chart makes random so that each upgrade restarts the pods."""
         return self.path[-4:-1] == ("template", "metadata", "annotations")
 
 
@@ -95,7 +95,7 @@ class KeptValues:
         }
 
     def carry_into(self, value: Any) -> Any:
-        """Return a part of the rendering with the old values."""
+        """Return `value`, a part of the rendering, with the newly generated values replaced by the old values."""
         if isinstance(value, dict):
             return {key: self.carry_into(inner) for key, inner in value.items()}
         if isinstance(value, list):
@@ -105,7 +105,7 @@ class KeptValues:
         return collapse(substitute(expand(value), self._values))
 
     def _find_old_values(self, fields: Sequence[_Field]) -> list[tuple[_Field, Hole]]:
-        """Note the old value of each hole, and return the holes for which that fails."""
+        """Store the old value of each random part (Hole), and return the parts for which no old value is found."""
         failed = []
         holes = [(field, hole) for field in fields if field.old for hole in field.holes if not BCRYPT.fullmatch(hole.value)]
         # The surest sources come first. A stored hook may have a value that was never used, because the hook did not run.
@@ -169,7 +169,7 @@ def _read_fields(item: Object | None) -> dict[_Path, str]:
 
 
 def _find_twins(objects: Sequence[Object], others: Sequence[Object]) -> Iterator[Object | None]:
-    """Yield the counterpart of each object. That of a renamed object is the most similar object that leaves."""
+    """Yield each object's counterpart in `others`. For a renamed object, this is the most similar object that is removed."""
     names = set(map(identify, objects))
     leaving = [other for other in others if identify(other) not in names]
     for item in objects:

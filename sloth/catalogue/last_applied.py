@@ -1,4 +1,4 @@
-"""Finds the rendering that a chart without a release has in the cluster, so that it can stay as a whole."""
+"""Finds the last applied rendering of a chart that has no Helm release, so that the whole rendering can be kept."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def find_last_applied(
     seal: Seal | None,
     ignore: Sequence[IgnoreRule] = (),
 ) -> list[Object] | None:
-    """Return what was applied last, if the chart and `values` that gave these two renderings could have given it too.
+    """Return the last applied objects if the chart and `values` that gave `first` and `second` could also have given them.
 
     Namespaces and definitions are neither compared nor returned.
     """

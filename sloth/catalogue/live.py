@@ -1,4 +1,4 @@
-"""Addons in a cluster: compares them with what runs, and installs them.
+"""Compares addons with what runs in a cluster, and installs them.
 
 Those of the catalogue go side by side. Others follow one by one in the order of the spec, so each can build on those before it.
 """
@@ -47,7 +47,7 @@ _Wait = Callable[[Installation | ExternalInstallation, Sequence["Entry"]], None]
 
 
 def compare(wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
-    """What installing these in this order would change. `say` names who changed fields that go back.
+    """Return what installing the addons in this order would change. Report through `say` who changed fields that are reverted.
 
     Raises KubernetesError if someone else has installed an addon, ApiError, ManyErrors.
     """
@@ -67,7 +67,7 @@ def compare(wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
 
 
 def _name_namespaces_once(found: Mapping[str, Comparison]) -> dict[str, Comparison]:
-    """Of the addons that share a new `namespace`, only the first one creates it."""
+    """List the creation of a new namespace only in the plan of the first addon that uses the namespace."""
     created: set[ObjectChange] = set()
     result = {}
     for name, each in found.items():
@@ -99,7 +99,10 @@ def _compare(wanted: Installation | ExternalInstallation, client: Client, say: S
 
 
 def _choose_rendering(wanted: Installation, client: Client) -> tuple[Sequence[Object], list[AddonLoss]]:
-    """Return its objects, and the generated values that they replace. A random chart keeps the applied ones while they fit."""
+    """Return the addon's objects, and the losses of generated values that the objects replace.
+
+    A chart with random output keeps the applied objects as long as they still match.
+    """
     first = wanted.objects(client)
     second = wanted.again(client) if wanted.again else first
     if first == second:
@@ -132,7 +135,7 @@ def _choose_class(wanted: ExternalInstallation) -> type[ExternalAddon]:
 
 
 def _choose_patience(wanted: Installation | ExternalInstallation, say: Say) -> AbstractContextManager[None]:
-    """The requests before and after the deploy of an application or a database are as patient as the deploy."""
+    """Return a context in which the requests around an application's or database's deploy are retried like the deploy's own."""
     return patiently(say, wanted.spec.namespace) if wanted.spec.use else nullcontext()
 
 
@@ -160,7 +163,7 @@ def _await_if_required(
 
 @dataclass
 class Installer:
-    """Installs addons. `applied` has what it did to each."""
+    """Installs addons. `applied` holds the changes that were made to each addon."""
 
     seal: Seal | None  # for Secrets in histories; None = no histories
     insist: bool = False  # fail if they do not become ready; else a slow one is a note
@@ -178,7 +181,10 @@ class Installer:
         return stretched(INSISTING if self.insist else PATIENCE)
 
     def compare(self, wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
-        """Like the function. Each addon is compared again when it is its turn; its notes are not repeated then."""
+        """Compare the addons with the cluster.
+
+        Each addon is compared again just before it is applied, without repeating its notes.
+        """
         return compare(wanted, client, partial(self._say_once, say))
 
     def _say_once(self, say: Say, text: str) -> None:
@@ -187,11 +193,11 @@ class Installer:
             say(text)
 
     def start(self, wanted: Wanted, client: Client, say: Say) -> bool:
-        """Apply these without waiting for them. Raises what `compare` does."""
+        """Apply the addons without waiting for them. Raises the same errors as `compare`."""
         return any(self._apply_all(wanted, client, say, lambda *_: None).values())
 
     def install(self, wanted: Wanted, client: Client, say: Say) -> bool:
-        """Apply these and wait until they are ready. Raises what `compare` does, and KubernetesError."""
+        """Apply the addons and wait until they are ready. Raises the errors of `compare`, and KubernetesError."""
         entries = self._apply_all(wanted, client, say, partial(_await_if_required, client, self.silent))
         waits = []
         limit = stretched(INSISTING) if self.collects_failures else self._seconds
@@ -256,7 +262,10 @@ class Installer:
         return entries
 
     def _compare_when_served(self, wanted: ExternalInstallation, client: Client, say: Say) -> tuple[ExternalAddon, Comparison]:
-        """An operator that was just installed may define its kinds only when it runs."""
+        """Compare an external addon, and retry while a kind is unknown.
+
+        An operator that was just installed may define its kinds only once it runs.
+        """
         end = time.monotonic() + (self._seconds if self.applied else 0)
         while True:
             try:

@@ -1,4 +1,4 @@
-"""Namespaces of addons that are not in the catalogue. Others may live there too: further addons, tenants."""
+"""Manages the namespaces of external addons, which other addons and tenants may share."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def bare_namespace(name: str) -> Object:
 
 
 def create_namespace(name: str, client: Client) -> None:
-    """Unless it exists. It belongs to no addon."""
+    """Create a namespace unless it exists. The namespace belongs to no addon."""
     from sloth.kube import ApiError
 
     try:
@@ -51,7 +51,7 @@ class SharedNamespace:
         return str(self.live["metadata"]["name"])
 
     def _entries(self) -> list[tuple[str, str, str, str | None]]:
-        """Section, key, wanted value and present value of each label and annotation."""
+        """Return the section, key, wanted value and present value of each label and annotation."""
         return [
             (section, key, value, (self.live["metadata"].get(section) or {}).get(key))
             for section in ("labels", "annotations")
@@ -60,7 +60,7 @@ class SharedNamespace:
         ]
 
     def conflicts(self) -> list[str]:
-        """Keys that have another value there, which stays."""
+        """Return the labels and annotations that have a different value in the cluster. That value is kept."""
         return [key for _, key, value, present in self._entries() if present not in (None, value)]
 
     def change(self) -> ObjectChange:
@@ -77,7 +77,7 @@ class SharedNamespace:
 
 
 def find_shared(addon: str, objects: Sequence[Object], client: Client) -> list[SharedNamespace]:
-    """Those of an addon's Namespaces that are another addon's or a tenant's."""
+    """Return the addon's Namespaces that belong to another addon or to a tenant."""
     wanted = [each for each in objects if is_namespace(each)]
     found = client.look_up([(client.resource("namespaces"), "", each["metadata"]["name"]) for each in wanted])
     return [

@@ -1,4 +1,4 @@
-"""What the pod network and the addon node-local-dns need to know of each other, and of kube-proxy."""
+"""Derives the settings that the pod network and the addon node-local-dns need from each other and from kube-proxy."""
 
 from __future__ import annotations
 
@@ -50,7 +50,10 @@ def dns_cache_facts(spec: ClusterSpec, installed: Collection[str] = ()) -> dict[
 
 
 def without_unknown_redirect(facts: Mapping[str, Any], client: Client, notes: list[str]) -> Mapping[str, Any]:
-    """Leave out Cilium's policy while its kind is missing, as in a plan: Cilium defines it once it runs with that feature."""
+    """Omit Cilium's redirect policy while the cluster lacks its kind, as during a plan.
+
+    Cilium defines the kind once it runs with that feature.
+    """
     if not facts.get(_REDIRECT):
         return facts
     try:
@@ -82,7 +85,7 @@ def cilium_values(cluster: Cluster) -> dict[str, Any]:
 
 
 def new_cilium_values(cluster: Cluster) -> dict[str, Any]:
-    """Return the further values for a Cilium that is installed today (decision 81); none for another pod network."""
+    """Return the additional values for a new installation of Cilium (decision 81), or nothing for another pod network."""
     spec = cluster.spec
     if spec.network.cni != "cilium":
         return {}
@@ -109,7 +112,10 @@ def has_older_cilium(client: Client) -> bool:
 
 
 def list_older_cilium_warnings(withheld: Mapping[str, Any], chart: Mapping[str, Any]) -> list[str]:
-    """Name what stays open because an older Cilium does not get the `withheld` values. `chart` has the user's own."""
+    """Warn about ports that stay open because an older Cilium does not get the `withheld` values.
+
+    `chart` holds the user's own values.
+    """
     is_limited = (chart.get("nodePort") or {}).get("addresses") or "nodeport-addresses" in str(chart)  # the agent's own flag
     if "nodePort" not in withheld or is_limited:
         return []

@@ -59,7 +59,10 @@ def addon_warnings(spec: ClusterSpec, version: str, *, names_untested: bool = Tr
 
 
 def _missing_balancer(addon_spec: AddonSpec, spec: ClusterSpec, version: str) -> str:
-    """Name a Service that would stay pending. It is no error: the cluster may have a balancer that the spec does not show."""
+    """Warn about a LoadBalancer Service that would stay pending.
+
+    This is not an error, because the cluster may have a load balancer that the spec does not show.
+    """
     if addon_spec not in list_balanced_addons(spec):
         return ""
     if registry.managed(spec.kubernetes.distribution) or is_provided("load-balancer", spec, version):
@@ -78,7 +81,7 @@ def _list_exceeded_limits(spec: ClusterSpec) -> list[str]:
 
 
 def _moving_tag(addon_spec: AddonSpec) -> str:
-    """Name a tag that is meant to move, such as `latest` or `main`: it has no digit."""
+    """Warn about an image tag that is meant to move, such as `latest` or `main`. A tag without a digit counts as such."""
     image = addon_spec.values.get("image", "") if addon_spec.use == APP and addon_spec.enabled else ""
     tag = image.rpartition("/")[2].partition(":")[2] or "latest"
     if not image or addon_spec.written_image or "@" in image or any(map(str.isdigit, tag)):
@@ -87,7 +90,10 @@ def _moving_tag(addon_spec: AddonSpec) -> str:
 
 
 def _missing_bucket(addon_spec: AddonSpec) -> str:
-    """Name a schedule with nowhere to write. It is no error: the cluster may have a location that the spec does not show."""
+    """Warn about a Velero schedule without a bucket.
+
+    This is not an error, because the cluster may have a backup location that the spec does not show.
+    """
     if addon_spec.name != "velero" or not addon_spec.enabled:
         return ""
     is_scheduled = addon_spec.values.get("schedule") != ""  # it has a default
@@ -100,7 +106,10 @@ def _missing_bucket(addon_spec: AddonSpec) -> str:
 
 
 def _closed_kubelet_port(spec: ClusterSpec) -> str:
-    """Name a field that the bundled kubelet's flag overrides (k3s-io/k3s#12164). The port has no login, so it stays closed."""
+    """Warn that the bundled kubelet's flag overrides `readOnlyPort` (k3s-io/k3s#12164).
+
+    The port has no authentication, so it stays closed.
+    """
     distribution = spec.kubernetes.distribution
     settings = [spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools)]
     if distribution not in BUNDLED or not any(fields.get("readOnlyPort") for fields in settings):
@@ -212,7 +221,7 @@ def _unenforced_isolation(spec: ClusterSpec) -> str:
 
 
 def removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> Iterator[str]:
-    """Name the components that a running cluster loses. Raises ConfigError for one that the spec does not disable itself."""
+    """Warn about the components that a running cluster loses. Raises ConfigError if the spec does not itself disable one."""
     staying = running_components(spec, version)
     for component in running_components(before, version):
         if component in staying:
@@ -231,7 +240,7 @@ def removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> It
 
 
 def enforcement_warnings(spec: ClusterSpec, record: Record) -> Iterator[str]:
-    """Name the NetworkPolicies that begin to count for the workloads of a running or restored cluster."""
+    """Warn about the NetworkPolicies that will start to apply to the workloads of a running or restored cluster."""
     if spec.kubernetes.distribution not in PROFILE_POLICY or not _enforces_policies(spec):
         return
     begins = spec.network.cni == "mesh" and NETWORK_POLICY not in {*record.addons, *record.default_addons}

@@ -1,4 +1,4 @@
-"""Finds the images that the user's values name. Unlike the addon's own, they stay as they are, and nodes pull them."""
+"""Finds the images that the user's values name. Unlike the addon's own images, these stay unchanged, and nodes pull them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _IMAGE_SETTING = re.compile(r"(?i)(image|tag|digest|sha|override)$")
 
 
 def find_own_images(values: Mapping[str, Any], objects: Sequence[Mapping[str, Any]]) -> list[str]:
-    """The texts among the addon's values, and the images of `objects` whose name, tag or digest is in the value `chart`."""
+    """Return the strings among `values`, and the images in `objects` whose name, tag or digest occurs in the value `chart`."""
     given = {text for name, text in _find_texts(values.get("chart")) if text and _IMAGE_SETTING.search(name)}
     images = [text for name, text in _find_texts(objects) if name == "image"] if given else []
     own = [image for image in images if not given.isdisjoint(_split_image(image))]
@@ -18,7 +18,7 @@ def find_own_images(values: Mapping[str, Any], objects: Sequence[Mapping[str, An
 
 
 def _split_image(image: str) -> set[str]:
-    """The forms in which a chart's values may have given it. Charts add a `v` or a variant to a tag."""
+    """Return the forms in which a chart's values may have specified `image`. Charts add a `v` or a variant to a tag."""
     name, _, digest = image.partition("@")
     tag = name.rpartition("/")[2].partition(":")[2]
     return {image, name, digest, digest.partition(":")[2], tag, tag.removeprefix("v"), tag.rpartition("-")[0]}

@@ -15,7 +15,9 @@ from sloth.model.spec import AddonSpec
 
 
 def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
-    """The objects with the patches of the spec. `whole`: they are all objects of the addon, so each patch must find one.
+    """Return the objects with the spec's patches applied.
+
+    `whole` means that `objects` are all objects of the addon, so each patch must find a target.
 
     Raises ConfigError.
     """

@@ -1,4 +1,4 @@
-"""Empty fields in manifests that a controller fills in. Putting them back in every run would break webhooks and roles."""
+"""Omits empty manifest fields that a controller fills in. Resetting them in every run would break webhooks and roles."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _NO_AUTHORITY = ("", "Cg==")  # the second is a newline, as Kubebuilder writes i
 
 
 def without_placeholders(objects: Sequence[Object], client: Client) -> list[Object]:
-    """Without an empty `caBundle` and the empty rules of an aggregated role; an empty TLS Secret keeps its live values."""
+    """Return the objects without an empty `caBundle` or an aggregated role's empty rules.
+
+    An empty TLS Secret keeps its live values.
+    """
     return [_without_placeholder(each, client) for each in without_filled_keys(objects, client)]
 
 

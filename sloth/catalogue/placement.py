@@ -17,7 +17,7 @@ Identity = tuple[str, str, str]  # kind, namespace, name
 
 
 def name_of(item: Object) -> str:
-    """Its name, or for a hook whose name the server generates, the beginning."""
+    """Return an object's name, or the name's prefix for a hook whose name the server generates."""
     return str(item["metadata"].get("name") or item["metadata"].get("generateName", ""))
 
 
@@ -30,14 +30,14 @@ def group_kind(item: Object) -> tuple[str, str]:
 
 
 def defined_kinds(objects: Sequence[Object]) -> dict[tuple[str, str], bool]:
-    """Group and kind of the definitions among these -> whether their objects are in namespaces."""
+    """Map the group and kind of each CRD among `objects` to whether the kind is namespaced."""
     from sloth.kube.applying.work import coming_kind
 
     return dict(coming_kind(each.get("spec") or {}) for each in objects if each["kind"] == DEFINITION)
 
 
 def served_kinds(objects: Sequence[Object], client: Client) -> list[Resource | None]:
-    """The kind of each object; None if the cluster does not have it yet."""
+    """Return the API resource for each object's kind, or None if the cluster does not have the kind yet."""
     names = [f"{each['apiVersion']}/{each['kind']}" for each in objects]
     found: dict[str, Resource] = {}
     for name in dict.fromkeys(names):
@@ -49,7 +49,7 @@ def served_kinds(objects: Sequence[Object], client: Client) -> list[Resource | N
 
 
 def place_objects(objects: Sequence[Object], namespace: str, client: Client, coming: Sequence[Object] = ()) -> list[Object]:
-    """Objects without a namespace get this one. Those of the whole cluster lose the one that charts often give them."""
+    """Set `namespace` on namespaced objects that have none. Remove it from cluster-scoped objects, where charts often set it."""
     scopes = defined_kinds([*coming, *objects])
     found = []
     for item, kind in zip(objects, served_kinds(objects, client), strict=True):
@@ -61,7 +61,7 @@ def place_objects(objects: Sequence[Object], namespace: str, client: Client, com
 
 
 def look_up(objects: Sequence[Object], client: Client) -> list[Object | None]:
-    """Each placed object as the cluster has it, or None."""
+    """Return each object's live version from the cluster, or None. The objects must already have their namespaces."""
     targets = {
         index: (kind, item["metadata"].get("namespace", ""), item["metadata"]["name"])
         for index, (item, kind) in enumerate(zip(objects, served_kinds(objects, client), strict=True))

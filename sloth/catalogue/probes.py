@@ -1,4 +1,4 @@
-"""What must work before an addon counts as ready, besides its workloads: `ready` in its `addon.yaml`."""
+"""Runs an addon's readiness probes (`ready` in `addon.yaml`), which must pass in addition to its workloads being ready."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def answers(probe: Mapping[str, Any], client: Client) -> str:
-    """Ask once. Returns why it does not work, or nothing."""
+    """Run a probe once. Return why the probe failed, or "" if it passed."""
     from sloth.kube import ApiError
 
     try:

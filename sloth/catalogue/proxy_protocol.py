@@ -20,7 +20,7 @@ NO_PROXY_FACTS = dict.fromkeys(("proxy.annotated", "proxy.annotation", "proxy.va
 
 
 def find_proxying_cloud(spec: ClusterSpec) -> Cloud | None:
-    """Return the cloud that has the cluster's load balancers, if these speak the protocol."""
+    """Return the cloud that provides the cluster's load balancers, if the load balancers support the PROXY protocol."""
     plugins = map(registry.provider, providers_with(spec, BALANCERS))
     return next((cloud for cloud in plugins if isinstance(cloud, Cloud) and "proxyAnnotation" in cloud.kubernetes), None)
 
@@ -37,7 +37,7 @@ def proxy_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, Any]:
 
 
 def _find_network(cloud: Cloud, cluster: Cluster) -> str:
-    """Return the nodes' private network. One that was created with a former default has kept that range."""
+    """Return the nodes' private network. A network that was created with a former default keeps that range."""
     if cloud.options(cluster.spec).get("network"):
         return cloud.cidr(cluster.spec)
     addresses = filter(None, (node.machine.private_address for node in cluster.nodes if node.lease.provider == cloud.name))

@@ -11,7 +11,10 @@ _CRITICAL = ["system-cluster-critical", "system-node-critical"]
 
 
 def with_critical_quotas(objects: Sequence[dict[str, Any]], addon: str) -> list[dict[str, Any]]:
-    """The objects, and a quota without a real limit in each namespace that needs one (kubernetes.io, "Resource Quotas")."""
+    """Return the objects plus a quota without a real limit for each namespace with critical pods.
+
+    See "Resource Quotas" on kubernetes.io.
+    """
     spaces = {each["metadata"].get("namespace") for each in objects if _priority(each) in _CRITICAL} - {"kube-system", None}
     scope = {"matchExpressions": [{"operator": "In", "scopeName": "PriorityClass", "values": _CRITICAL}]}
     quotas = [

@@ -40,18 +40,18 @@ class Hole:
 
     @property
     def is_time(self) -> bool:
-        """Whether the value is a part of the time. Mere digits are one only if they change slowly or follow the seconds."""
+        """Whether the value is part of a timestamp. Plain digits count only if they change slowly or follow the seconds."""
         is_number = self.value.isdigit() and self.value[:4] != self.twin[:4] and not re.search(r":\d\d\.$", self.before[-4:])
         return bool(_TIME.fullmatch(self.value + self.twin)) and not is_number
 
     def surround(self, value: str) -> str:
-        """Return the value between the characters that are next to the hole."""
+        """Return `value` between the characters that are next to this random part."""
         before, after = re.split(f"[{_FRAME}]", self.before)[-1], re.split(f"[{_FRAME}]", self.after)[0]
         return before[-_MIN_LENGTH:] + value + after[:_MIN_LENGTH]
 
 
 def expand(text: str) -> str:
-    """Return the text with all Base64 decoded that contains text. `collapse` reverses this."""
+    """Expand a text by decoding all Base64 in it that contains text. `collapse` reverses this."""
 
     def decode(match: re.Match[str]) -> str:
         with suppress(ValueError):
@@ -110,7 +110,7 @@ def pair_whole(hole: Hole, old: str) -> tuple[str, str]:
 
 
 def rate_old_values(hole: Hole, old: str) -> list[tuple[int, str]]:
-    """Return each part of `old` that fits into the hole, with the number of surrounding characters that both share."""
+    """Return each part of `old` that could be the earlier value of `hole`, with the number of matching surrounding characters."""
     before, after, old, size = f"\n{hole.before}", f"{hole.after}\n", f"\n{old}\n", len(hole.value)
     letters = r"[\w+/=-]" if re.fullmatch(r"[\w+/=-]+", hole.value + hole.twin) else "."
     same_length = f"(?<={re.escape(before[-1])})(?=({letters}{{{size}}}){re.escape(after[0])})"
@@ -131,7 +131,7 @@ def _count_equal(one: Iterable[str], other: Iterable[str]) -> int:
 
 
 def lacks_value(text: str, old: str, hole: Hole) -> bool:
-    """Return whether `old` has a word that the text lacks, and that could be the earlier value of the hole."""
+    """Return whether `old` has a word that `text` lacks, and that could be the earlier value of `hole`."""
     words = _TOKEN.findall(old) if hole.value.isalnum() else re.split(f"[ {_FRAME}]", old)
     return any(len(word) >= min(_UNIQUE_LENGTH, len(hole.value)) and word not in text for word in words)
 

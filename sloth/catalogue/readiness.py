@@ -1,4 +1,4 @@
-"""Waits until the objects of addons are ready and their probes answer."""
+"""Waits until the objects of addons are ready and their probes pass."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _CONDITIONS = {"APIService": "Available"}  # kinds that are ready with a conditi
 
 
 def await_ready(entries: Sequence[Entry], seconds: float, client: Client, *, silent: Sequence[str] = ()) -> None:
-    """Wait until all of these are ready. Raises KubernetesError."""
+    """Wait until the objects of all `entries` are ready. Raises KubernetesError."""
     from sloth.kube.threads import together
 
     together([partial(await_object, entry, seconds, client, silent=silent) for entry in entries])
@@ -43,7 +43,7 @@ def await_all_kinds(addon: str, entries: Sequence[Entry], seconds: float, client
 def await_object(
     entry: Entry, seconds: float, client: Client, *, any_kind: bool = False, every: float = _EVERY, silent: Sequence[str] = ()
 ) -> None:
-    """Wait until it is ready, except for its pods on the `silent` nodes. Raises KubernetesError."""
+    """Wait until an object is ready, except for its pods on the unreachable nodes in `silent`. Raises KubernetesError."""
     if silent and entry.kind in _WITH_PODS:
         is_ready = partial(_is_ready_without, silent, client)
         client.wait(entry.resource, entry.name, entry.namespace or None, until=is_ready, seconds=seconds, every=every)
@@ -60,7 +60,10 @@ def await_object(
 
 
 def _is_ready_without(silent: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:
-    """Return whether a workload is as ready as it can get: no rollout ends while one of its pods lies on a silent node."""
+    """Return whether a workload is ready except for its pods on unreachable nodes.
+
+    No rollout finishes while such a pod exists.
+    """
     from sloth.kube.api import selector_text
     from sloth.kube.kstatus import health
 
@@ -76,7 +79,7 @@ def _is_ready_without(silent: Sequence[str], client: Client, workload: Mapping[s
 
 
 def describe_held_rollouts(entries: Sequence[Entry], silent: Sequence[str], client: Client) -> list[str]:
-    """Describe the workloads that count as ready, though pods on nodes that answer may still run their earlier version."""
+    """Describe the workloads that count as ready, although pods on reachable nodes may still run the earlier version."""
     workloads = [entry for entry in entries if entry.kind in _WITH_PODS] if silent else []
     found = client.look_up([(client.resource(entry.resource), entry.namespace, entry.name) for entry in workloads])
     described = [_describe_held_rollout(workload, silent) for workload in found if workload]
@@ -95,7 +98,10 @@ def _describe_held_rollout(workload: Mapping[str, Any], silent: Sequence[str]) -
 
 
 def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:
-    """A Job with a time to live may be gone between two looks. False for other Jobs, and for one that has failed."""
+    """Wait for a Job with a time to live, which may be deleted between two polls.
+
+    Return False for other Jobs and for a failed Job.
+    """
     from sloth.kube.kstatus import health
     from sloth.kube.threads import sleep
 
@@ -110,7 +116,7 @@ def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:
 
 
 def await_probe(name: str, probe: Mapping[str, Any], seconds: float, client: Client) -> None:
-    """Raises KubernetesError."""
+    """Wait until a probe passes. Raises KubernetesError after `seconds`."""
     end = time.monotonic() + seconds
     while why := answers(probe, client):
         if time.monotonic() > end:

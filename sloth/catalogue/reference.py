@@ -1,4 +1,4 @@
-"""docs/reference/addons.md and the tables that the documentation site adds to each addon's README."""
+"""Generates docs/reference/addons.md and the tables that the documentation site adds to each addon's README."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ In the last column, "run" means that a test suite has used the addon on nodes. T
 
 
 def markdown() -> str:
-    """The list of all addons."""
+    """Render the Markdown page that lists all addons."""
     lines = ["# Addons\n", _NOTE, _USAGE]
     lines += ["| addon | what it does | version | in sloth's tests |", "|---|---|---|---|"]
     for each in sorted([*catalogue(), *map(read_template, TEMPLATES)], key=lambda each: each.name):
@@ -31,7 +31,7 @@ def markdown() -> str:
 
 
 def declarations(addon: Addon) -> str:
-    """A section with the versions, values and artifacts in its addon.yaml."""
+    """Render a Markdown section with the versions, values and artifacts from the addon's addon.yaml."""
     head = f"## Reference\n\n{addon.summary}. In sloth's tests: {_tested(addon)}.\n"
     return "\n".join([head, *_tables(addon), *_artifacts(addon)]) + "\n"
 
@@ -69,7 +69,7 @@ def _default(value: Mapping[str, Any]) -> str:
 
 
 def origin(file: Need) -> str:
-    """Where one of upstream's files comes from."""
+    """Return the URL of an upstream file, or else its name and version."""
     return _with_version(file.url, file) or f"{file.name} {file.version}"
 
 

@@ -1,4 +1,4 @@
-"""What the API server refuses of an addon that is not in the catalogue: whose fault it is, and what to do."""
+"""Explains why the API server rejects an object of an external addon, and what the user can do."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def unknown_kinds(addon: str, objects: Sequence[Object]) -> UsageError:
 
 
 def waits_for_others(error: SlothError, accounts: Collection[str], *, addons: bool, hooks: bool) -> bool:
-    """Whether the cause may be gone after earlier `addons` or `hooks`, or with the addon's own service `accounts`.
+    """Return whether the error may go away after earlier `addons` or `hooks`, or with the addon's own service `accounts`.
 
     Charts have hooks that delete an object whose immutable fields change.
     """

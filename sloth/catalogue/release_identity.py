@@ -1,4 +1,4 @@
-"""Which Helm release an addon is, and which objects say that they belong to it."""
+"""Identifies the Helm release of an addon, and the objects that are marked as belonging to the release."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ class ReleaseIdentity:
         return self.is_named_by(live) and (live["metadata"].get("labels") or {}).get(LABEL, self.addon) == self.addon
 
     def mark(self, item: Object) -> Object:
-        """Add the marks without which Helm refuses to touch an object (pkg/action/validate.go). Some charts look them up."""
+        """Add the label and annotations without which Helm refuses to touch an object (pkg/action/validate.go).
+
+        Some charts look them up.
+        """
         meta = item["metadata"]
         annotations = {**(meta.get("annotations") or {}), **self._annotations}
         labels = {**(meta.get("labels") or {}), MANAGED_BY: "Helm"}

@@ -44,7 +44,7 @@ _ORIGIN = "sloth.dev/origin"  # a second such annotation, which the oldest revis
 
 @dataclass(frozen=True, kw_only=True)
 class State:
-    """What sloth adds to a revision."""
+    """The data that sloth adds to a Helm revision."""
 
     inputs: str  # keyed digest of chart, values, secrets and patches
     rendered_as: int  # the revision that the templates saw; an earlier one after a rollback
@@ -75,7 +75,7 @@ class Fingerprint:
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
-    """One revision. Without `state`, somebody else wrote or changed it, and its objects are not read."""
+    """One revision of a Helm release. If `state` is None, someone else wrote or changed it, and its objects are not read."""
 
     addon: str
     name: str
@@ -100,17 +100,17 @@ class Release:
         return str(get_field(self.details or self.stored, ("chart", "metadata", "version")) or "")
 
     def make_hook_run(self, timeout: float | None = None) -> HookRun:
-        """Return the settings for its hooks. Without `timeout` they have the one that it was deployed with."""
+        """Return the settings for the revision's hooks. `timeout` defaults to the timeout that the revision was deployed with."""
         seconds = self.origin.timeout if timeout is None else timeout
         return HookRun(self.identity, self.state.inputs if self.state else "", seconds)
 
     @property
     def titles(self) -> set[str]:
-        """The titles of its objects, its hooks and its namespace."""
+        """The titles of the revision's objects, hooks and namespace."""
         return {*map(title_of, (*self.objects, *self.hooks)), f"Namespace {self.namespace}"}
 
     def select_foreign(self, lookups: Mapping[str, str]) -> dict[str, str]:
-        """Return the lookups of a rendering that have found objects of others."""
+        """Return the lookups of a rendering that found objects outside this release."""
         own = self.titles
         return {title: digest for title, digest in lookups.items() if title not in own}
 
@@ -124,7 +124,7 @@ class Release:
 
     @property
     def generated(self) -> set[SecretKey]:
-        """The keys of Secrets that its chart has generated; all of them if that was not noted."""
+        """The keys of Secrets whose values the chart generated, or all keys if that was not recorded."""
         noted = self.origin.generated
         return set(list_values([*self.objects, *self.hooks]) if noted is None else noted)
 
@@ -147,7 +147,7 @@ class Releases:
     client: Client
 
     def read(self, *, uninstalled: bool = False) -> list[Release]:
-        """Return its revisions in all namespaces, oldest first, with those that Helm wrote before. Raises ApiError."""
+        """Return the addon's revisions in all namespaces, oldest first, including Helm's earlier ones. Raises ApiError."""
         found = list(map(self._decode, self.client.list("secrets", "*", labels=f"owner=helm,{LABEL}={self.name}")))
         own = self._find_own(found)
         found = [release for release in found if release.identity in own]
@@ -159,7 +159,10 @@ class Releases:
         return [release for release in found if uninstalled or release.status != UNINSTALLED]
 
     def _find_own(self, labelled: Sequence[Release]) -> set[ReleaseIdentity]:
-        """Return the releases that have a signed revision or an object of the addon. Anybody can put its label on a Secret."""
+        """Return the releases that have a signed revision or an object of the addon.
+
+        The addon's label is no proof, because anybody can put it on a Secret.
+        """
         signed = {release.identity for release in labelled if release.state}
         others = {release.identity for release in labelled} - signed
         members = read_members(self.name, self.client) if others else []
@@ -208,7 +211,7 @@ class Releases:
         self._store(release, self._document(release))
 
     def set_status(self, release: Release, status: str) -> None:
-        """Of a revision that was read."""
+        """Change the status of a revision that was read from the cluster."""
         document = {**release.stored, "info": {**release.stored.get("info", {}), "status": status}}
         self._store(replace(release, status=status), document)
 
@@ -325,7 +328,7 @@ def _split_fingerprint(stored: Mapping[str, Any]) -> tuple[dict[str, Any], Finge
 
 
 def _manifest(item: Object) -> str:
-    """JSON is YAML to Helm, and every run reads it."""
+    """Serialize an object as a manifest in JSON, which Helm accepts as YAML and which every run reads."""
     return f"---\n{json_for_yaml(item)}\n"
 
 

@@ -1,4 +1,4 @@
-"""Removes an addon: what the API server calls first, then the workloads. Data of users stays unless they name it."""
+"""Removes an addon: first its webhooks and APIServices, then its workloads. User data stays unless the user names it."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class Removal:
 
 
 def _plan_removal(name: str, kinds: Collection[str], stored: Sequence[Release], client: Client) -> Removal:
-    """Find what goes and what stays. Raises UsageError for a kind that it does not have; ApiError."""
+    """Determine which objects are deleted and which stay. Raises UsageError for a kind that the addon does not have; ApiError."""
     if name == LONGHORN:
         refuse_volumes_in_use(client)
     proposal = client.manifests.plan(set_name=set_name(name), namespace=SPACE, prune=True)
@@ -122,7 +122,7 @@ def describe_removal(
 def remove_release(
     name: str, kinds: Collection[str], key: str, client: Client, say: Say, *, consent: Consent, hooks: bool = True
 ) -> bool:
-    """`remove` for an addon that may be a chart: with its delete hooks, and with Helm's record of it. Raises the same."""
+    """Remove an addon that may be a chart, with its delete hooks and its Helm revisions. Raises the same errors as `remove`."""
     releases = Releases(name, key, client)
     stored = releases.read()
     removal = _plan_removal(name, kinds, stored, client)
@@ -194,7 +194,7 @@ def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> N
 
 
 def _own_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
-    """The addon's definitions by name. Raises UsageError if one of `kinds` is somebody else's."""
+    """Return the addon's CRDs by name. Raises UsageError if one of `kinds` belongs to someone else."""
     own = {item["metadata"]["name"]: item for item in client.list(_KINDS, labels=f"{LABEL}={name}")}
     others = sorted(set(kinds) - own.keys())
     found = client.look_up([(client.resource(_KINDS), "", each) for each in others])
@@ -210,7 +210,7 @@ def _own_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, A
 
 
 def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
-    """Returns the definitions of its other kinds."""
+    """Delete the CRDs that `kinds` names, and return the addon's other CRDs."""
     own = _own_kinds(name, kinds, client)
     if others := sorted(set(kinds) - own.keys()):  # an interrupted removal may have deleted them
         say(f"not found, so not deleted: {', '.join(others)}")
@@ -222,7 +222,10 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -
 
 
 def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> None:
-    """Delete those with a finalizer while the controller runs that removes it. A broken controller does not stop the removal."""
+    """Delete the objects that have a finalizer while their controller still runs.
+
+    A broken controller does not stop the removal.
+    """
     found = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in entries])
     for each, item in zip(entries, found, strict=True):
         if item and item["metadata"].get("finalizers"):
@@ -242,7 +245,7 @@ def _name_staying(name: str, kinds: dict[str, Any], client: Client, say: Say) ->
 
 
 def _count(definition: dict[str, Any], client: Client) -> int:
-    """Number of objects of a custom kind."""
+    """Count the objects of a custom kind."""
     spec = definition["spec"]
     version = next(each["name"] for each in spec["versions"] if each["served"])
     page = client.page(f"{spec['group']}/{version}/{spec['names']['kind']}", "*", limit=1)

@@ -1,4 +1,4 @@
-"""Kubernetes objects of an addon: its manifests with values put in by structure, never as text templates.
+"""Renders an addon's manifests into Kubernetes objects. Values are substituted by structure, never as text templates.
 
 `${values.replicas}` alone is replaced by the value with its type; in quotes or within a longer text, by its text. An object with
 the annotation `sloth.dev/if` is left out if that is false or empty, and so is a map within an object that has this key. An
@@ -45,7 +45,7 @@ Scope = Mapping[str, Any]  # `values.replicas` -> 2
 def scope_of(
     addon: Addon, release: Release, values: Mapping[str, Any], images: Mapping[str, str], cluster: Mapping[str, str]
 ) -> Scope:
-    """What references mean. `images`: name -> reference on the nodes."""
+    """Return the value of each `${...}` reference in manifests. `images` maps an image's name to its reference on the nodes."""
     return {
         **{f"cluster.{name}": value for name, value in cluster.items()},
         "addon.name": addon.name,
@@ -57,21 +57,21 @@ def scope_of(
 
 
 def render(addon: Addon, scope: Scope) -> list[dict[str, Any]]:
-    """All objects in the order of the files. Raises ConfigError."""
+    """Render all objects of the addon, in the order of the files. Raises ConfigError."""
     return [labelled(each, addon.name) for name, text in addon.manifests() for each in render_file(name, text, scope)]
 
 
 class _Quoted(str):
-    """A text that is in quotes in the file."""
+    """A string that is quoted in the YAML file."""
 
 
 @cache
 def _loader() -> Any:
-    """PyYAML's safe loader, the fast one if available, which tells quoted texts."""
+    """Return PyYAML's safe loader (the fast one, if available), extended to mark quoted strings."""
     import yaml
 
     class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-        """With one more kind of text."""
+        """A loader that distinguishes quoted strings."""
 
     def text(_loader: Any, node: Any) -> str:
         return _Quoted(node.value) if node.style in {"'", '"'} else str(node.value)
@@ -104,12 +104,12 @@ def render_file(name: str, text: str, scope: Scope) -> Iterator[dict[str, Any]]:
 
 
 def holds(condition: Any) -> bool:
-    """Whether a value means yes."""
+    """Return whether a condition is true: anything but false, "false", "" or an empty list."""
     return condition not in (False, "", "false", [])
 
 
 def filled(value: Any, scope: Scope) -> Any:
-    """The value with all references replaced, without maps whose `sloth.dev/if` is false or empty."""
+    """Return `value` with all references replaced, and without the maps whose `sloth.dev/if` is false or empty."""
     if isinstance(value, dict):
         found = {filled(key, scope): filled(item, scope) for key, item in value.items()}
         if isinstance(found.get(ITEMS), dict):
@@ -144,7 +144,7 @@ def _text(value: Any) -> str:
 
 
 def labelled(item: dict[str, Any], addon: str) -> dict[str, Any]:
-    """The object with the labels by which `health` and a removal find it. Volumes have data, which a removal keeps."""
+    """Return the object with the labels by which `health` and a removal find it. Mark a PVC so that a removal keeps its data."""
     meta = dict(item["metadata"])
     meta["labels"] = {**(meta.get("labels") or {}), MANAGED_BY: "sloth", LABEL: addon}
     if item["kind"] == "PersistentVolumeClaim":
@@ -153,7 +153,7 @@ def labelled(item: dict[str, Any], addon: str) -> dict[str, Any]:
 
 
 def in_namespace(item: dict[str, Any], namespace: str) -> dict[str, Any]:
-    """An object of upstream, which leaves the namespace to whoever installs it."""
+    """Set `namespace` on a namespaced upstream object that has none. Upstream leaves the namespace to the installer."""
     if item["metadata"].get("namespace") or item["kind"] in _CLUSTER_WIDE:
         return item
     return {**item, "metadata": {**item["metadata"], "namespace": namespace}}
@@ -162,7 +162,7 @@ def in_namespace(item: dict[str, Any], namespace: str) -> dict[str, Any]:
 def with_images(
     objects: Sequence[dict[str, Any]], images: Mapping[str, str], addon: str, theirs: Collection[str] = (), *, strict: bool = True
 ) -> list[dict[str, Any]]:
-    """The objects with images as they are on the nodes, found by their repositories: upstream's files name tags of their own.
+    """Replace the objects' images with the references on the nodes. Match by repository, as upstream's files use their own tags.
 
     `theirs`: texts of the user's values. An image that the user names stays as it is, and nodes pull it.
     If `strict`, raises ConfigError for another image that is not listed: nodes would not have it.
@@ -195,7 +195,7 @@ def with_images(
 
 
 def read_repository(ref: str) -> str:
-    """An image reference without tag and digest, and with Docker Hub's full name."""
+    """Return an image reference without tag and digest, and with Docker Hub's full name."""
     name = ref.partition("@")[0]
     head, colon, tail = name.rpartition(":")
     name = head if colon and "/" not in tail else name
@@ -206,7 +206,7 @@ def read_repository(ref: str) -> str:
 
 
 def restarting(objects: Sequence[dict[str, Any]], key: str) -> list[dict[str, Any]]:
-    """The objects, where pods have the digest of the ConfigMaps and Secrets that they use.
+    """Annotate pod templates with a digest of the ConfigMaps and Secrets that they use, so that a change restarts the pods.
 
     It is keyed, because it can be read by people who may not read the Secrets.
     """
@@ -230,7 +230,7 @@ def _marked(item: dict[str, Any], texts: Mapping[tuple[str, str], str], key: str
 
 
 def list_configuration(workload: dict[str, Any]) -> set[tuple[str, str]]:
-    """Return kind and name of the ConfigMaps and Secrets that its pods use."""
+    """Return the kind and name of each ConfigMap and Secret that the workload's pods use."""
     return set(_used((workload.get("spec") or {}).get("template")))
 
 

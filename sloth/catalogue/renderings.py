@@ -110,7 +110,7 @@ def find_random(first: Sequence[Object], second: Sequence[Object]) -> dict[Ident
 
 
 def could_render(first: Sequence[Object], second: Sequence[Object], stored: Sequence[Object], *, checksums: bool = False) -> bool:
-    """Return whether `stored` has all that two renderings have in common, and no more."""
+    """Return whether `stored` equals the two renderings in every field except those in which the renderings differ."""
     one, other, third = (make_outline(objects, checksums=checksums) for objects in (first, second, stored))
     random = list(find_differences(one, other))
     return bool(blank_fields(one, random) == blank_fields(third, random))

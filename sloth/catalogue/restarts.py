@@ -1,4 +1,4 @@
-"""Keeps the digest of their configuration out of the pods that Helm started: adding it would restart them."""
+"""Omits the configuration digest from pods that Helm started, because adding the digest would restart them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The revision that a chart is to have, and how it gets there."""
+"""Describes the desired revision of a chart, and the operation that deploys the revision."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.model.addon_plan import AddonLoss
 
 @dataclass(frozen=True, kw_only=True)
 class Revision:
-    """What a chart is to have in the cluster."""
+    """The desired revision of a chart in the cluster."""
 
     release: Release
     definitions: Sequence[Object]  # of `crds/`
@@ -34,9 +34,9 @@ class Revision:
         return [hook for hook in self.release.hooks if f"{moment}-{self.operation}" in events_of(hook)]
 
     def list_all(self) -> list[Object]:
-        """Return its objects and all hooks."""
+        """Return the revision's objects and all its hooks."""
         return [*self.release.objects, *self.release.hooks]
 
     def list_written(self) -> list[Object]:
-        """Return its objects and the hooks that run."""
+        """Return the revision's objects and the hooks that run for its operation."""
         return [*self.list_hooks("pre"), *self.release.objects, *self.list_hooks("post")]

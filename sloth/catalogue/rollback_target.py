@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Target:
-    """The revision that a rollback leads to. `version` is for the record."""
+    """The revision to which a rollback returns. `version` is stored in the state."""
 
     number: int
     version: str
@@ -59,7 +59,7 @@ def list_revisions(name: str, key: str, client: Client, _say: Say) -> list[Objec
 
 
 def find_target(spec: AddonSpec, installed: str, number: int, client: Client, _say: Say, *, seal: Seal, key: str) -> Target:
-    """Return that revision, or for 0 the last complete one that differs from the latest. Raises UsageError, ApiError."""
+    """Return revision `number`, or for 0 the last complete revision that differs from the latest. Raises UsageError, ApiError."""
     name = spec.name
     history = client.manifests.history(set_name(name), SPACE)
     stored = read_releases(name, key, client)
@@ -96,7 +96,10 @@ def _previous_release(stored: Sequence[Release]) -> Release | None:
 
 
 def _differs(spec: AddonSpec, state: Kept, latest: Kept, installed: str, seal: Seal) -> bool:
-    """Putting back what others have changed is in the history too, but is no other state."""
+    """Return whether `state` differs from `latest`.
+
+    An apply that only reverted others' changes is in the history too, but does not count as different.
+    """
     if state.note.why not in ("", installed):  # the latest too, if an upgrade has applied nothing
         return True
     chosen = ApplySet(set_name(spec.name), SPACE)

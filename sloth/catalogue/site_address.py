@@ -49,7 +49,7 @@ def _is_gone(node: Node, cluster: Cluster) -> bool:
 
 
 def count_lasting_nodes(spec: ClusterSpec, *, with_tainted: bool = False) -> int:
-    """Count the nodes for ordinary pods, and an autoscaled pool at its minimum."""
+    """Count the nodes that can run ordinary pods. An autoscaled pool counts with its minimum size."""
     has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
     count = 0
     for pool in spec.pools:

@@ -1,4 +1,4 @@
-"""What the catalogue needs from a chart, a folder, a repository or an artifact. `sloth.manifests` provides it."""
+"""Defines what addons need from a chart, a directory, a repository or an artifact. `sloth.manifests` implements this."""
 
 from __future__ import annotations
 
@@ -50,10 +50,13 @@ class Chart(Protocol):
         """The objects in `crds/`, also of the subcharts that are switched on."""
 
     def render(self, client: Client, revision: int, coming: Sequence[Object] = (), *, again: bool = False) -> Rendering:
-        """As `helm install` (revision 1) or `helm upgrade` would in this cluster, without `definitions`."""
+        """Render the chart as `helm install` (revision 1) or `helm upgrade` would in this cluster, without `definitions`."""
 
     def template(self, client: Client | None, *, lookup: bool = False, again: bool = False) -> list[Object]:
-        """As `helm template`, with `definitions`. Without `lookup` the chart sees only the cluster's version and kinds."""
+        """Render the chart like `helm template`, with `definitions`.
+
+        Without `lookup`, the chart sees only the cluster's version and kinds.
+        """
 
     def has_templates_of(self, release: Object) -> bool:
         """Whether each template that Helm has stored in a revision is unchanged. Helm stores none of subcharts."""
@@ -64,7 +67,7 @@ class Chart(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class AppSecrets:
-    """What this computer has of an application's secret variables and files, and why it lacks the others."""
+    """The secret variables and files of an application that this computer has, and why it lacks the others."""
 
     variables: Mapping[str, str | SlothError] = field(default_factory=dict)
     files: Mapping[str, bytes | SlothError] = field(default_factory=dict)  # by their paths in the container
@@ -87,7 +90,7 @@ class Source:
 
 @dataclass(frozen=True)
 class Calls:
-    """What entries show of their connections. Its addresses may be parts of secrets, so they are only compared."""
+    """The Services that the spec's entries appear to call. The addresses may be parts of secrets, so they are only compared."""
 
     shown: frozenset[tuple[str, str]] = frozenset()  # the caller's namespace, and `SERVICE.NAMESPACE`
     unknown: frozenset[str] = frozenset()  # namespaces with a secret or source that this computer cannot read
@@ -113,7 +116,7 @@ class Fetcher(Protocol):
     seal: Seal | None  # opens the addons' histories
 
     def fetch(self, spec: AddonSpec) -> Source:
-        """The same content for the whole run. Raises SlothError."""
+        """Return the content of an addon's source, which stays the same for the whole run. Raises SlothError."""
 
     def load_template_class(self) -> type[Any]:
         """Return the subclass of `ExternalAddon` that compares and deploys an entry with `use`."""

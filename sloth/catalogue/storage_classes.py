@@ -24,7 +24,10 @@ _CLASSES = {
 
 
 def list_unserved_claims(spec: ClusterSpec, version: str) -> Iterator[str]:
-    """Yield a warning for each such PVC. It is no error, because the cluster may have a class that the spec does not show."""
+    """Yield a warning for each PVC that no StorageClass of the spec can serve.
+
+    This is not an error, because the cluster may have a class that the spec does not show.
+    """
     if registry.managed(spec.kubernetes.distribution):
         return
     entries = [entry for entry in spec.addons if entry.enabled]

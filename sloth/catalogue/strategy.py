@@ -1,4 +1,4 @@
-"""Puts an update strategy back that someone has changed by hand.
+"""Restores a workload's update strategy after someone has changed it by hand.
 
 Manifests often have `rollingUpdate` and leave `type` to its default. Applying them then leaves a `type` that someone else has
 set, and the API server refuses `rollingUpdate` beside `Recreate` or `OnDelete`.

@@ -1,4 +1,4 @@
-"""What the addon `sloth-ui` takes from the spec: its command, its rights, and the provider of `spec.access.oidc`."""
+"""Derives the command, permissions and OIDC provider (`spec.access.oidc`) of the addon `sloth-ui` from the spec."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _FOLDER = "/etc/sloth-ui"
 
 
 def ui_facts(addon_spec: AddonSpec, oidc: OidcSpec | None, reveal: Callable[[Mapping[str, Any]], str]) -> dict[str, Any]:
-    """`${cluster.ui.NAME}` in its manifests. Other addons get nothing. Raises CredentialsError."""
+    """Return the values of `${cluster.ui.NAME}` for sloth-ui's manifests, or nothing for other addons.
+
+    Raises CredentialsError.
+    """
     if addon_spec.name != NAME:
         return {}
     host = addon_spec.values.get("host")

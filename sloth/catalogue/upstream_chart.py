@@ -1,4 +1,4 @@
-"""Renders the chart of an addon of the catalogue. Its folder has objects in place of the chart's hooks."""
+"""Renders the upstream chart of a catalogue addon. The addon's directory has objects that replace the chart's hooks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 def render_upstream(
     spec: AddonSpec, *, fetcher: Fetcher, client: Client, customized: bool, say: Say, again: bool = False
 ) -> list[Object]:
-    """Return its objects. `customized` values may switch on passwords and certificates, so the chart can look those up.
+    """Render the chart's objects. With `customized`, the chart may look up passwords and certificates that the values enable.
 
     `again` is as for `Chart`. Raises SlothError.
     """

@@ -1,4 +1,4 @@
-"""What a distribution can do with certificates: one Protocol for each ability, checked with `isinstance`."""
+"""Defines what a distribution can do with certificates: one Protocol for each capability, checked with `isinstance`."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from sloth.model.step import Ask, Script, Step
 
 @runtime_checkable
 class Certificates(Protocol):
-    """Nodes have certificate files, and those except authorities can be renewed in place."""
+    """The distribution's nodes have certificate files, and all certificates except CAs can be renewed in place."""
 
     def certificates(self) -> Sequence[CertificateFile]:
-        """Every certificate to check, including authorities."""
+        """Return every certificate to check, including CAs."""
 
     def renew(self, node: Node, cluster: Cluster) -> Script[None]:
         """Renew all certificates of this control-plane node, restart its services, and wait until they work."""
@@ -41,16 +41,16 @@ class SignsKubelets(Protocol):
     """
 
     def needs_signing(self, node: Node, cluster: Cluster) -> bool:
-        """False if the user looks after this kubelet's certificate."""
+        """Return False if the user manages this kubelet's certificate."""
 
     def kubelet_key(self) -> Ask:
-        """On any member: prints the public key of its kubelet."""
+        """Return the step that prints the public key of a node's kubelet. The step runs on any joined node."""
 
     def sign_kubelet(self, node: Node, key: str) -> Step:
-        """On a control-plane node: prints a certificate for that key, with the name and address of `node`."""
+        """Return the step for a control-plane node that prints a certificate for `key`, with the name and address of `node`."""
 
     def install_kubelet(self, node: Node, certificate: str) -> list[Step]:
-        """Have the kubelet of this node serve with it."""
+        """Return the steps that make the kubelet of `node` serve with `certificate`."""
 
 
 @runtime_checkable
@@ -58,13 +58,13 @@ class RenewsKubeletLogins(Protocol):
     """A kubelet renews its own client certificate, but needs sloth once that certificate has expired."""
 
     def kubelet_login_key(self) -> Step:
-        """On any member: prints the public key for its kubelet's next client certificate."""
+        """Return the step for any joined node that prints the public key for its kubelet's next client certificate."""
 
     def sign_kubelet_login(self, node: Node, key: str) -> Step:
-        """On a control-plane node: prints a client certificate for that key, with the name of `node`."""
+        """Return the step for a control-plane node that prints a client certificate for `key`, with the name of `node`."""
 
     def install_kubelet_login(self, node: Node, certificate: str) -> list[Step]:
-        """Restart the kubelet of this node with it. The API may still be down."""
+        """Return the steps that restart the kubelet of `node` with `certificate`. The API may still be down."""
 
 
 @runtime_checkable
@@ -80,7 +80,7 @@ class RotatesAuthorities(Protocol):
     """Certificate authorities can be replaced in stages, so that all components trust each other at any time."""
 
     def authorities(self) -> Mapping[str, str]:
-        """Name of each -> path of its certificate on control-plane nodes."""
+        """Map the name of each CA to the path of its certificate on control-plane nodes."""
 
     def has_authorities(self, node: Node, rotation: Rotation) -> Script[bool]:
         """Whether this node has completed the stage. Changes nothing."""
@@ -94,10 +94,10 @@ class RotatesAuthorities(Protocol):
 
 @runtime_checkable
 class CrossSigns(Protocol):
-    """New authorities are first cross-signed by the old ones, so that components that trust the old ones trust them at once."""
+    """New CAs are first cross-signed by the old CAs, so that components that trust the old CAs trust the new CAs at once."""
 
     def authority_keys(self) -> Mapping[str, str]:
-        """Name of each, as in `authorities` -> path of its signing key on control-plane nodes."""
+        """Map the name of each CA, as in `authorities`, to the path of its signing key on control-plane nodes."""
 
 
 @runtime_checkable
@@ -105,7 +105,7 @@ class RotatesTokenKey(Protocol):
     """The key that signs the tokens of service accounts can be replaced. All scripts are safe to repeat."""
 
     def read_token_keys(self) -> Script[TokenKeys]:
-        """On a control-plane node: read its keys."""
+        """Read the service account keys of the control-plane node on which the script runs."""
 
     def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
         """Have this control plane trust these public keys, and sign with `key` if one is given."""
@@ -125,7 +125,7 @@ class SealsTokenKeys(Protocol):
     """The keys of service accounts are in etcd below /bootstrap/, in one encrypted value with the cluster's other keys."""
 
     def token_keys_path(self) -> str:
-        """Path of their copy on control-plane nodes."""
+        """Return the path of the file that holds a copy of the service account keys on control-plane nodes."""
 
     def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
-        """Return that file from the first value that the servers' token opens; b"" if it opens none."""
+        """Return the key file from the first of `values` that the servers' `token` decrypts, or b"" if it decrypts none."""

@@ -1,4 +1,4 @@
-"""Issues the administrator's certificate that leaves the nodes. It lasts a year, whereas the nodes' own lasts ten."""
+"""Issues the administrator's client certificate for use outside the nodes. It lasts a year; the one on the nodes lasts ten."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Notes in the state the rotations that leave no other trace there, so that every computer can report an interrupted one.
+"""Records unfinished rotations that leave no other trace in the state, so that every computer can report an interruption.
 
 The notes are in `Record.backup`, because the older sloth on the nodes keeps unknown keys of that map, but refuses a new field.
 """
@@ -16,7 +16,7 @@ _COMMANDS = {"certificates": "sloth certs rotate", "mesh keys": "sloth certs rot
 
 
 def list_begun_rotations(record: Record) -> dict[str, str]:
-    """Map what an interrupted rotation replaces to the command that repeats the rotation."""
+    """Map the subject of each interrupted rotation, such as "mesh keys", to the command that repeats the rotation."""
     return {what: command for what, command in _COMMANDS.items() if what in record.backup.get(_KEY, ())}
 
 

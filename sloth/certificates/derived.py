@@ -1,4 +1,4 @@
-"""Certificates for mutual TLS that follow from a secret of the record, byte for byte: nothing is stored, and nothing drifts.
+"""Derives certificates for mutual TLS from a secret in the state, byte for byte, so that nothing is stored and nothing drifts.
 
 They do not expire (RFC 5280, 4.1.2.5); another `purpose` replaces them.
 """
@@ -21,7 +21,7 @@ from sloth.model.secret import Secret
 
 @dataclass(frozen=True)
 class Identity:
-    """One end of a connection, in PEM."""
+    """The CA, certificate and key for one end of a TLS connection, in PEM."""
 
     authority: str
     certificate: str
@@ -29,7 +29,7 @@ class Identity:
 
 
 def identity(seed: str, purpose: str, host: str = "") -> Identity:
-    """That of the server at `host`, or without one that of the client. Each purpose has an authority of its own."""
+    """Derive the TLS identity of the server at `host`, or of the client if `host` is empty. Each `purpose` has its own CA."""
     issuer, name = f"sloth {purpose} authority", f"sloth {purpose} {'server' if host else 'client'}"
     usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH if host else ExtendedKeyUsageOID.CLIENT_AUTH])
     names = [x509.SubjectAlternativeName([_host(host)])] if host else []

@@ -12,7 +12,7 @@ EARLY_RENEWAL_DAYS = 730  # for those with LIFETIME_DAYS; it also catches the on
 
 @dataclass(frozen=True, kw_only=True)
 class CertificateFile:
-    """One file. Distributions list theirs; `sloth.health.certificates` reads them."""
+    """A certificate file on a node. Distributions list their files, and `sloth.health.certificates` reads them."""
 
     name: str  # what people call it: `apiserver`, `etcd/server`, `kubelet client`
     path: str

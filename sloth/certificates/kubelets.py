@@ -1,4 +1,4 @@
-"""Has the cluster's authority sign the certificates that kubelets show to the API server and to metrics-server.
+"""Has the cluster's CA sign the certificates that kubelets present to the API server and to metrics-server.
 
 No key travels, and no node chooses its names: a control-plane node signs a node's public key for the name and address that sloth
 leased to it.
@@ -22,13 +22,16 @@ SIGNED = "kube.serving"  # fact: the kubelet's certificate is of this cluster's 
 
 
 def sign_missing(distribution: Distribution, members: Sequence[Node], cluster: Cluster) -> PhaseRun:
-    """For those that have none, or one that ends soon. Costs nothing if there is no such member."""
+    """Sign a kubelet certificate for each of `members` that has none, or whose certificate expires soon.
+
+    Costs nothing if there is no such node.
+    """
     nodes = [node for node in members if not cluster.fact(node.name).get(SIGNED)]
     return (yield from sign_kubelets(distribution, nodes, cluster))
 
 
 def sign_kubelets(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
-    """Three round trips for any number of nodes. No kubelet restarts."""
+    """Sign and install the kubelets' serving certificates, in three round trips for any number of nodes. No kubelet restarts."""
     if not isinstance(distribution, SignsKubelets) or not cluster.record.hardening:
         return cluster
     nodes = [node for node in nodes if distribution.needs_signing(node, cluster)]
@@ -69,7 +72,7 @@ def _read(ask: Step) -> Script[str]:
 
 @dataclass(frozen=True)
 class RenewKubelets:
-    """Sign the certificate of every member that answers anew."""
+    """A phase that signs a new kubelet certificate for every reachable node of the cluster."""
 
     distribution: Distribution
     nodes: Sequence[str] = ()  # only these; none given = all
@@ -83,7 +86,7 @@ class RenewKubelets:
 
 @dataclass(frozen=True)
 class RenewKubeletLogins:
-    """Renew the expired client certificates of these kubelets. It needs no API, which may be down for that very reason."""
+    """A phase that renews expired kubelet client certificates. It needs no API server, which the expiry may have brought down."""
 
     distribution: Distribution
     nodes: Sequence[str]

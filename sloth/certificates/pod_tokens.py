@@ -1,4 +1,4 @@
-"""Gives the pods of a node new tokens: during a rotation of their key, or when the node returns after one."""
+"""Renews the service account tokens of a node's pods, during a rotation of the signing key or when the node returns after one."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def require_token_key_rotation(distribution: Distribution) -> RotatesTokenKey:
 
 
 def renew_pod_tokens(distribution: Distribution, node: Node, server: Node, cluster: Cluster, *, waits: bool) -> PhaseRun:
-    """Renew the tokens on `node`, and restart its network's pods through `server`. With `waits`, those must become Ready."""
+    """Renew the tokens on `node`, and restart its network pods through `server`. With `waits`, these pods must become Ready."""
     plugin = require_token_key_rotation(distribution)
     answers = yield Each(title=f"renew the tokens on {node.name}", scripts={node.name: plugin.renew_pod_tokens(node, cluster)})
     if stale := answers[node.name]:

@@ -28,7 +28,9 @@ def require_renewal(distribution: Distribution) -> Certificates:
 
 
 def refuse_absent(cluster: Cluster, what: str, *, spares: bool = False) -> None:
-    """Control planes restart one at a time: with another one down, etcd could lose quorum.
+    """Raise KubernetesError if a control-plane node is unhealthy.
+
+    These nodes restart one at a time, and etcd could lose quorum while another one is down.
 
     With `spares`, silent ones are accepted if the quorum holds without them and one more.
     """
@@ -70,7 +72,7 @@ def _well(cluster: Cluster, name: str) -> bool:
 
 @dataclass(frozen=True)
 class RenewCertificates:
-    """Renew all certificates of control-plane nodes except authorities, then those of workers that do not renew their own."""
+    """A phase that renews all non-CA certificates of control-plane nodes, then of workers that do not renew their own."""
 
     distribution: Distribution
     nodes: Sequence[str] = ()  # only these; none given = all
@@ -78,7 +80,7 @@ class RenewCertificates:
     title: str = "Renew certificates"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """One node after the other; each must be healthy before the next."""
+        """Renew the certificates one node at a time. Each node must be healthy before the next node begins."""
         require_renewal(self.distribution)
         if not self.expired:
             refuse_absent(cluster, "cannot renew certificates", spares=True)
@@ -87,7 +89,7 @@ class RenewCertificates:
         return (yield from self.renew([node for node in members if not self.nodes or node.name in self.nodes], cluster))
 
     def renew(self, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
-        """Renew those of exactly these nodes, without a check of the others."""
+        """Renew the certificates of exactly these nodes, without checking the other nodes."""
         plugin = require_renewal(self.distribution)
         if not self.expired:
             require_issuer_clocks(nodes, cluster)

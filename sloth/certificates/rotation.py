@@ -1,4 +1,4 @@
-"""The rotation of certificate authorities, with a time in which both are trusted.
+"""Models the rotation of CAs, with a period in which both the old and the new CAs are trusted.
 
 The order is that of kubernetes.io, "Manual Rotation of CA Certificates": all components trust both; then all certificates are
 signed by the new ones; then the old ones are removed. The stage is recorded before it is applied, so that a run can be
@@ -23,7 +23,7 @@ STAGES: tuple[Stage, ...] = ("trust", "leaves", "nodes", "drop")
 
 @dataclass(frozen=True, kw_only=True)
 class Authority:
-    """One authority. Certificates are PEM."""
+    """The old and the new version of one CA. Certificates are PEM."""
 
     old: str
     new: str
@@ -31,7 +31,7 @@ class Authority:
 
     @property
     def chain(self) -> str:
-        """The bundle if the old authority cross-signed: signer, its root signed by the old one, then the roots.
+        """The bundle if the old CA cross-signed: the signer, the signer's root as signed by the old CA, then the roots.
 
         In this order, because OpenSSL continues with the first certificate that matches, and the root itself leads no further.
         """
@@ -68,7 +68,7 @@ class Rotation:
         return replace(self, stage=later[0]) if later else None
 
     def dump(self) -> Secret:
-        """Convert to one secret text for the record."""
+        """Serialize the rotation as one secret string for the state."""
         document = asdict(replace(self, authorities={}))
         del document["spared"]
         document["authorities"] = {

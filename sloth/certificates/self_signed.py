@@ -34,7 +34,7 @@ def create_self_signed(common_name: str, names: Sequence[str], *, mutual: bool =
 
 
 def to_general_name(name: str) -> x509.GeneralName:
-    """Convert a host name or an address."""
+    """Convert a host name or an IP address to an X.509 subject alternative name."""
     try:
         return x509.IPAddress(ipaddress.ip_address(name))
     except ValueError:

@@ -1,4 +1,4 @@
-"""Distribution of certificate authorities through Kubernetes during their rotation (sloth.certificates.rotation).
+"""Defines the steps that distribute CAs through Kubernetes during a CA rotation.
 
 Pods read the authorities when they start and must be rolled: kubernetes.io, "Manual Rotation of CA Certificates". The controller
 manager maintains a ConfigMap `kube-root-ca.crt` in each namespace: kubernetes.io, "Certificates and Certificate Signing

@@ -47,7 +47,7 @@ def renew_token_secrets(admin: Admin) -> Script[list[str]]:
 
 
 def renew_token_files(restart_kubelet: Sequence[Step]) -> Script[list[str]]:
-    """Restart the kubelet, which then requests all tokens again. Returns the pods that have not got theirs."""
+    """Restart the kubelet, which then requests all tokens again. Return the pods that did not get a new token."""
     script = _TEXTS.text("await-tokens.sh", PODS="/var/lib/kubelet/pods", LOGS="/var/log/pods", SINCE=_RENEWED, SECONDS="120")
     results = yield from run_steps(
         [

@@ -1,4 +1,4 @@
-"""`sloth forecast`, `sloth cost` and `sloth suggest`."""
+"""Defines the commands `sloth forecast`, `sloth cost` and `sloth suggest`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ By = Annotated[Literal["namespace", "workload", "pool"], typer.Option("--by", he
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verbs."""
+    """Register the commands."""
 
     @verb(app, "forecast")
     def forecast(

@@ -1,4 +1,4 @@
-"""Reports of analytics in the terminal, with charts and plans."""
+"""Prints the analytics reports in the terminal, with charts and plans."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Where(NamedTuple):
 
 
 def choose_question(*, anomalies: bool, without: list[str], fit: str) -> Question:
-    """Raises UsageError."""
+    """Choose the report that the options of `sloth forecast` ask for. Raises UsageError if the options exclude each other."""
     if sum(map(bool, (anomalies, without, fit))) > 1:
         raise UsageError(
             "usage/not-together", "--anomalies, --without and --fit exclude each other", hint="sloth forecast --help"
@@ -56,7 +56,7 @@ def show_cost(options: Options, by: Grouping, where: Where) -> Outcome:
 
 
 def show_report(options: Options, question: Question, where: Where, wanted: str, *, plans: bool) -> Outcome:
-    """`wanted` is the id of the only finding to show."""
+    """Build and format the report for `question`. If `wanted` is set, show only the finding with that id."""
 
     async def work(scope: Scope) -> Report:
         report = await build_report(Evidence(scope), question)

@@ -1,4 +1,4 @@
-"""`sloth approve`: a person's yes to one plan."""
+"""Implements `sloth approve`, with which a person approves or rejects one of the assistant's plans."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Member = Annotated[str, typer.Option("--member", hidden=True)]  # of `sloth ui`,
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "approve")
     def approve(
@@ -47,7 +47,7 @@ def register(app: typer.Typer) -> None:
 def decide(
     options: Options, digest: str, *, reject: bool = False, show: bool = False, wait: float = WAIT, member: str = ""
 ) -> Outcome:
-    """Raises SlothError, ManyErrors."""
+    """Approve, reject or show the plan `digest`, or list the waiting plans. Raises SlothError, ManyErrors."""
     from sloth.fleet.plans import approve as approval
     from sloth.fleet.plans.plan import SHORT
     from sloth.fleet.plans.store import PlanStore, refuse_unknown

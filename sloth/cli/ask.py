@@ -1,4 +1,4 @@
-"""`sloth ask`: one question, or a conversation."""
+"""Defines `sloth ask`, which answers one question or starts a conversation."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Evidence = Annotated[bool, typer.Option("--evidence", help="Show all evidence of
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     # A question may have kubectl's options: `logs of web --previous`.
     @verb(app, "ask", context_settings={"ignore_unknown_options": True}, epilog="`sloth ask help` lists examples.")

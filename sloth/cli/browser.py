@@ -24,7 +24,7 @@ _READING_TIME = 5  # seconds
 
 
 def find_opener() -> list[str]:
-    """The command that shows a page in a window; empty if there is none, as over SSH."""
+    """Return the command that opens a page in a graphical browser, or an empty list if there is none, as over SSH."""
     for entry in os.environ.get("BROWSER", "").split(os.pathsep):
         with suppress(ValueError):
             words = [word for word in shlex.split(entry) if word != "%s"]
@@ -39,7 +39,11 @@ def find_opener() -> list[str]:
 
 @contextmanager
 def open_browser(address: str, *, wait: bool) -> Iterator[None]:
-    """The file lasts as long as the block; with `wait`, a little longer. If nothing opens, the printed address remains."""
+    """Open `address` in a browser through a temporary redirect file.
+
+    The file lasts as long as the block, and with `wait` a little longer. If no browser opens, the user still has the printed
+    address.
+    """
     with ExitStack() as stack:
         if opener := find_opener():
             with suppress(OSError):
@@ -51,13 +55,16 @@ def open_browser(address: str, *, wait: bool) -> Iterator[None]:
 
 
 def _find_snap_folder() -> Path | None:
-    """Ubuntu's browsers are snaps: they see neither /tmp nor hidden folders, but each sees its own folder."""
+    """Return a directory that a snap browser can read, or None.
+
+    Ubuntu's browsers are snaps, which see neither /tmp nor hidden directories, but each sees its own directory.
+    """
     own = [folder for name in ("firefox", "chromium") if (folder := Path.home() / "snap" / name / "common").is_dir()]
     return own[0] if len(own) == 1 else Path.home() if own else None
 
 
 def _start(command: list[str]) -> None:
-    """In the background of a shell, in a session of its own: the browser is no child to wait for, and outlives Ctrl-C."""
+    """Start `command` in the background, in its own session, so that the browser need not be waited for and survives Ctrl-C."""
     nowhere = subprocess.DEVNULL
     shell = ["/bin/sh", "-c", '"$@" &', "sh", *command]
     subprocess.run(shell, stdin=nowhere, stdout=nowhere, stderr=nowhere, start_new_session=True, check=False)

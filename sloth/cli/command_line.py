@@ -1,4 +1,4 @@
-"""Finds the command in a command line, also behind common options."""
+"""Finds the command in a command line, even if common options precede the command."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _ALIASES = {"addons install": "add", "addons enable": "add"}
 
 
 class CommandLine(NamedTuple):
-    """The words after `sloth`, taken apart."""
+    """The arguments after `sloth`, split into the command, the common options and the rest."""
 
     command: Any  # a group, or the root, if no known verb follows
     path: list[str]
@@ -28,12 +28,12 @@ class CommandLine(NamedTuple):
 
 
 def index_options(parameters: Iterable[Any]) -> dict[str, Any]:
-    """Map every spelling to its option."""
+    """Map every name of each option, such as `-f` and `--file`, to the option."""
     return {name: each for each in parameters for name in (*each.opts, *each.secondary_opts) if name.startswith("-")}
 
 
 def split_line(root: Any, words: Sequence[str]) -> CommandLine:
-    """Follow the words through the groups, as far as they are known."""
+    """Split the arguments into the command path, the common options and the rest, following the known command groups."""
     options = index_options(list_common_options(root))
     line = CommandLine(root, [], [], list(words))
     while line.rest:
@@ -54,7 +54,7 @@ def split_line(root: Any, words: Sequence[str]) -> CommandLine:
 
 
 def lacks_dash(word: str) -> bool:
-    """Tell a long flag in Go's style that would be read as a short one with a value: `-out=a.json` as `-o ut=a.json`."""
+    """Return whether `word` is a Go-style long flag that would be misread as a short flag: `-out=a.json` as `-o ut=a.json`."""
     return word.partition("=")[0] in ("-out", "-output", "-config", "-cluster", "-chdir", "-file", "-force")
 
 

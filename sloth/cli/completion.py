@@ -22,7 +22,7 @@ _MOST_NODES = 5000  # of a cluster, in Kubernetes
 
 
 def make_script(shell: str) -> str:
-    """Return the script that sets up Tab in this shell."""
+    """Return the script that sets up tab completion in this shell."""
     return get_completion_script(prog_name="sloth", complete_var="_SLOTH_COMPLETE", shell=shell)
 
 

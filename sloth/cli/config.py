@@ -18,7 +18,7 @@ ShowSecrets = Annotated[bool, secrets_flag("Print passwords that are written in 
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Register the group's subcommands."""
 
     @verb(group, "show")
     def show(options: Options, *, show_secrets: ShowSecrets = False) -> Outcome:
@@ -40,7 +40,7 @@ def register(group: typer.Typer) -> None:
 
 
 def show_spec(options: Options, *, show_secrets: bool) -> Outcome:
-    """Run the command. Raises UsageError, ConfigError."""
+    """Run `sloth config show`. Raises UsageError, ConfigError."""
     from sloth.config.show import effective
     from sloth.model.redaction import hide_secrets
     from sloth.runtime.spec import load_to_show
@@ -53,7 +53,7 @@ def show_spec(options: Options, *, show_secrets: bool) -> Outcome:
 
 
 def migrate_files(options: Options, *, check: bool) -> Outcome:
-    """Run the command. Raises UsageError, ConfigError."""
+    """Run `sloth config migrate`. Raises UsageError, ConfigError."""
     from sloth.cluster.plan_action import CHANGES
     from sloth.cluster.spec_file import write_back
     from sloth.config.load import STDIN, file_names

@@ -1,4 +1,4 @@
-"""`sloth conformance`: Kubernetes' own tests, in any cluster."""
+"""Defines `sloth conformance`, which runs Kubernetes' conformance tests in any cluster."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ Stop = Annotated[bool, typer.Option("--stop", help="End the run in the cluster, 
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "conformance")
     def conformance(

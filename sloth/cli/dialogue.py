@@ -1,4 +1,4 @@
-"""Questions and answers in a terminal or through pipes. Only a line that is `approve DIGEST` approves."""
+"""Runs the conversation of `sloth ask`, in a terminal or through pipes. Only the line `approve DIGEST` approves a plan."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _ENDINGS = ("exit", "quit", "bye", "q")
 
 @dataclass
 class Dialogue:
-    """Its methods raise SlothError."""
+    """A conversation with the assistant about one cluster. The methods raise SlothError."""
 
     options: Options
     context: str
@@ -48,7 +48,7 @@ class Dialogue:
         return choose_cluster(self.options, self.context, self.kubeconfig)
 
     def answer(self, text: str) -> Outcome:
-        """Each question has its own connection, so a conversation outlives an outage and a Ctrl-C."""
+        """Answer one question. Each question has its own connection, so a conversation survives an outage and a Ctrl-C."""
         text = text.encode(errors="replace").decode()  # arguments may have bytes that are no UTF-8
         if text.strip().lower() in ("help", "?", ""):  # needs no cluster
             answer, streamed = describe_help(), False
@@ -82,7 +82,10 @@ class Dialogue:
         raise AssertionError  # the last piece is the answer
 
     def converse(self) -> Outcome:
-        """In a terminal an error ends nothing. From a pipe all lines are answered, and the first error is the exit code."""
+        """Answer each input line. In a terminal, an error does not end the conversation.
+
+        From a pipe, all lines are answered, and the first error sets the exit code.
+        """
         name, is_typed = self._cluster[2], self.options.user.can_answer
         if is_typed:
             say(f"Ask about {name}. `help` lists examples, `approve DIGEST` carries out a plan, Ctrl-D ends.")
@@ -127,7 +130,7 @@ def _write(text: str) -> None:
 
 
 def _read_lines(prompt: str) -> Iterator[str]:
-    """At a prompt, Ctrl-C drops the line."""
+    """Yield the non-empty input lines until the conversation ends. At a prompt, Ctrl-C discards the current line."""
     if prompt:
         with suppress(ImportError):
             import readline  # noqa: F401  gives `input` editing and a history

@@ -1,4 +1,4 @@
-"""Where the console script `sloth` starts: `sloth kube` reads its own command line, everything else is read by Typer.
+"""The entry point of the console script `sloth`. `sloth kube` parses its own command line, and Typer parses all others.
 
 Typer takes longer to load than `sloth kube get pods` takes in all.
 """

@@ -1,4 +1,4 @@
-"""`sloth explain`: the code of an error or a finding, or a field of the cluster spec."""
+"""Implements `sloth explain`, which explains the code of an error or a finding, or a field of the cluster spec."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _LINK = re.compile(r"\[([^]]+)\]\([^)]+\)")
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "explain")
     def explain(options: Options, what: What) -> Outcome:
@@ -32,19 +32,19 @@ def register(app: typer.Typer) -> None:
 
 
 def is_code(what: str) -> bool:
-    """Tell a code from a field. The fields of the spec's first level have no hyphen."""
+    """Return whether `what` is an error or finding code rather than a spec field. Top-level fields have no hyphen."""
     return "/" in what or what in finding_entries() or ("-" in what and "." not in what)
 
 
 @cache
 def entries() -> Mapping[str, str]:
-    """Error code -> its text on the troubleshooting page."""
+    """Map each error code to its text on the troubleshooting page."""
     return _read_entries("reference/errors.md")
 
 
 @cache
 def finding_entries() -> Mapping[str, str]:
-    """Code of a finding -> its text in the reference."""
+    """Map each finding code to its text in the reference."""
     return _read_entries("reference/findings.md")
 
 
@@ -56,7 +56,7 @@ def _read_entries(page: str) -> dict[str, str]:
 
 
 def explain_code(code: str) -> Outcome:
-    """The causes of an error or a finding, and the solution. Raises UsageError."""
+    """Explain the causes of an error or a finding, and the solution. Raises UsageError."""
     from sloth.config.problem import nearest
 
     known = {**entries(), **finding_entries()}
@@ -74,7 +74,7 @@ def explain_code(code: str) -> Outcome:
 
 
 def explain_field(path: str) -> Outcome:
-    """Type, default and meaning of a field, and the fields in it. Raises UsageError."""
+    """Explain a spec field: its type, default, meaning and subfields. Raises UsageError."""
     from sloth.config.describe import describe_field
 
     field = describe_field(path)

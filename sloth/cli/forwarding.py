@@ -1,4 +1,4 @@
-"""Corrects the command line of a command that forwards words to another program, such as `ssh` and `app exec`."""
+"""Corrects the command line of a command that forwards arguments to another program, such as `ssh` and `app exec`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _TERMINAL_FLAGS = ("-i", "-t", "-it", "-ti", "--stdin", "--tty", "--interactive"
 
 
 def separate_forwarded(line: CommandLine, applications: Sequence[str], is_typo: Callable[[str], bool]) -> list[str]:
-    """Return the words after the command, with `--` before those that are meant for the other program.
+    """Return the arguments after the command, with `--` inserted before the arguments for the other program.
 
     sloth's own options stay before `--` wherever they were typed, because they may select the cluster.
     """
@@ -43,5 +43,8 @@ def separate_forwarded(line: CommandLine, applications: Sequence[str], is_typo: 
 
 
 def _may_be_name(line: CommandLine, word: str, applications: Sequence[str]) -> bool:
-    """Tell a name from a program: `app run` and `app exec` need no name if the spec has only one application."""
+    """Return whether `word` may be a name rather than a program.
+
+    `app run` and `app exec` need no name if the spec has only one application.
+    """
     return line.name not in ("app run", "app exec") or len(applications) != 1 or word in applications

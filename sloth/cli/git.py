@@ -1,4 +1,4 @@
-"""`sloth propose` and `sloth reconcile`."""
+"""Defines the commands `sloth propose` and `sloth reconcile`."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ Repeated = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verbs."""
+    """Register the commands."""
 
     @verb(app, "propose")
     def propose(

@@ -1,4 +1,4 @@
-"""What the commands and flags of kubectl, kind, k3d, minikube, eksctl, k0sctl, Terraform, Helm and Compose are called here."""
+"""Maps the commands and flags of kubectl, kind, k3d, minikube, eksctl, k0sctl, Terraform, Helm and Compose to sloth's own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sloth help`: a command, an error code, a field of the spec or a provider."""
+"""Implements `sloth help`, which explains a command, an error code, a field of the spec or a provider."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ All = Annotated[bool, typer.Option("--all", "-a", help="List every command, and 
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "help")
     def help_(options: Options, words: Topic = None, *, everything: All = False) -> Outcome:

@@ -1,4 +1,4 @@
-"""`sloth init`: a first cluster spec, from a few questions, a template or another tool's file."""
+"""Implements `sloth init`, which creates a first cluster spec from a few questions, a template or another tool's file."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ HttpPorts = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the command."""
 
     @verb(app, "init")
     def init(
@@ -91,7 +91,7 @@ def register(app: typer.Typer) -> None:
 
 
 def writes_file() -> bool:
-    """Whether the spec goes into a file, because nobody would catch it."""
+    """Return whether the spec is written to a file, which is the case when stdout is a terminal and so not captured."""
     return sys.stdout.isatty()
 
 
@@ -170,7 +170,7 @@ def _report_file(options: Options, path: Path, text: str, taken: list[str], *, n
 
 
 def _list_variables(spec: dict[str, Any]) -> list[str]:
-    """List the variables that the spec refers to, and those without which its clouds have no login."""
+    """List the environment variables that the spec refers to, and the unset variables that its clouds need for a login."""
     from sloth.clouds.node_identity import cloud_named
     from sloth.config.tree import Mark, build_tree
 
@@ -209,7 +209,7 @@ def _check_origin(provider: str | None, template: str | None, source: str | None
 
 
 def _check_choices(source: str | None, distribution: str | None) -> None:
-    """Raise UsageError if --distribution or --http-ports is wrong whatever the template."""
+    """Raise UsageError if --distribution or --http-ports is invalid regardless of the template."""
     from sloth import registry
     from sloth.cli.init_questions import list_distributions
     from sloth.config.problem import format_value, nearest
@@ -233,7 +233,7 @@ def _check_choices(source: str | None, distribution: str | None) -> None:
 
 
 def _apply_choices(text: str, name: str, distribution: str | None, http_ports: bool | None) -> str:
-    """Return a template with --distribution and --http-ports. Raises UsageError where one would have no effect."""
+    """Apply --distribution and --http-ports to a template. Raises UsageError if either option would have no effect."""
     from sloth import registry
     from sloth.clouds.node_identity import cloud_named
     from sloth.config.templates import with_distribution, with_http_ports
@@ -280,7 +280,7 @@ def _example(name: str, template: str, taken: list[str]) -> str:
 
 
 def interactive() -> bool:
-    """Whether a person is there. CI runners may have a terminal, and the reader of a pipe may need it for itself."""
+    """Return whether a person can answer questions. CI runners may have a terminal, and a pipe's reader may need the terminal."""
     if os.environ.get("CI") or not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
         return False
     return not stat.S_ISFIFO(os.fstat(sys.stdout.fileno()).st_mode)

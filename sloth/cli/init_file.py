@@ -1,4 +1,4 @@
-"""The file that `sloth init` writes on a terminal, and the name of its cluster."""
+"""Chooses and writes the spec file that `sloth init` creates on a terminal, and chooses the cluster's name."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def list_taken_names(options: Options) -> list[str]:
 
 
 def name_after_folder(folder: Path, taken: list[str]) -> str:
-    """Return a name that every cloud accepts, with a number if it is taken."""
+    """Derive a cluster name that every cloud accepts from the name of `folder`. Append a number if the name is taken."""
     label = make_label(folder.name) or "demo"
     if label[0].isdigit():
         label = f"k8s-{label}"

@@ -39,7 +39,7 @@ class _Machines:
 
 
 def assume_answers(cloud: Cloud, *, may_ask: bool) -> Answers:
-    """Return the default answers at a cloud, without its price list. Only ids that the shell lacks are asked for."""
+    """Return the default answers for a cloud, without reading its price list. Ask only for ids that the environment lacks."""
     return Answers(
         provider=cloud.name,
         fields=cloud.example,

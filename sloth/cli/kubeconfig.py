@@ -1,4 +1,4 @@
-"""`sloth kubeconfig`: print the administrator's kubeconfig or a person's, or merge it into the user's."""
+"""`sloth kubeconfig`: prints the kubeconfig of the administrator or of a login, or merges it into the local kubeconfig."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ Token = Annotated[bool, typer.Option("--token", help="Print a token for a manage
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth kubeconfig` command."""
 
     @verb(app, "kubeconfig")
     def kubeconfig(
@@ -109,7 +109,7 @@ def _give_login(options: Options, made: Kubeconfig, *, merge: bool, has_key: boo
 
 
 def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
-    """The administrator's kubeconfig. Raises SlothError."""
+    """Return the administrator's kubeconfig, or with `merge` add it to the local kubeconfig. Raises SlothError."""
     from sloth.kube.pem import unfit
     from sloth.runtime.api_access import connection_in, load_admin_kubeconfig
 
@@ -128,7 +128,7 @@ def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
 
 
 def _make_output_private(options: Options) -> None:
-    """Close the file behind stdout to other users before a key is written: a shell's `>` usually lets everybody read it."""
+    """If stdout is a file, make it private before a key is written, because a shell's `>` usually lets everybody read it."""
     try:
         descriptor = sys.stdout.fileno()
         mode = os.fstat(descriptor).st_mode

@@ -14,7 +14,7 @@ from sloth.runtime.command import verb
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth list` command."""
 
     @verb(app, "list")
     def list_(options: Options) -> Outcome:

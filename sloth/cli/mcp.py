@@ -1,4 +1,4 @@
-"""`sloth mcp`: the assistant's tools for other assistants."""
+"""`sloth mcp`: serves the tools of sloth's assistant to other assistants over the Model Context Protocol."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.runtime.command import verb
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth mcp` command."""
 
     @verb(app, "mcp")
     def mcp(options: Options, *, context: Context = "", kubeconfig: Kubeconfig = None, namespace: Namespace = "") -> Outcome:

@@ -1,4 +1,4 @@
-"""Turns a command line that cannot be read into an error whose hint is the line that was meant.
+"""Turns an invalid command line into an error whose hint is the command line that was probably meant.
 
 A hint is a guess. So it never consents to anything, and it keeps every word that may limit the command, or leads to help.
 """
@@ -35,7 +35,7 @@ _COMMON_KINDS = ("pod", "deployment", "service", "svc", "namespace", "secret", "
 
 @dataclass
 class _Words:
-    """The words behind a command, in sloth's spelling."""
+    """The arguments and options that follow a command, translated to sloth's option names."""
 
     arguments: list[str] = field(default_factory=list)
     options: list[list[str]] = field(default_factory=list)  # each with its value
@@ -46,7 +46,7 @@ class _Words:
 
 
 def explain_mistake(root: Any, words: Sequence[str], error: click.UsageError) -> UsageError:
-    """Return sloth's error for one of Typer's."""
+    """Convert Typer's usage error into a UsageError whose hint is the corrected command line."""
     typed = split_line(root, words)
     meant = _correct_line(root, split_line(root, _with_plain_dashes(words)))
     if meant == list(words):
@@ -77,13 +77,13 @@ def _find_command_with(root: Any, typed: CommandLine, option: str) -> CommandLin
 
 
 def _with_plain_dashes(words: Sequence[str]) -> list[str]:
-    """Undo what blogs and word processors do to the dashes of a flag."""
+    """Replace the typographic dashes that blogs and word processors put before a flag with plain hyphens."""
     own, theirs = cut_at_dashes(words)
     return [*(re.sub(r"\A-?[\u2010-\u2014]+-?(?=[a-z])", "-" if len(word) == 2 else "--", word) for word in own), *theirs]
 
 
 def _format_hint(root: Any, meant: list[str]) -> str:
-    """Return the corrected line, or what to do if the files here would make it fail."""
+    """Return the corrected command, or other advice if the files in the current directory would make the command fail."""
     command = shlex.join(["sloth", *meant])
     line = split_line(root, meant)
     words = _read_words(line.rest, index_options(line.command.params))
@@ -141,7 +141,7 @@ def guess_command(root: Any, words: list[str]) -> CommandLine:
 
 
 def _with_command_first(root: Any, line: CommandLine) -> list[str]:
-    """Put flags that come before the command behind it, as in `-n shop get pods`."""
+    """Move flags that precede the command to after the command, as in `-n shop get pods`."""
     own, theirs = cut_at_dashes(line.rest)
     if line.path or not own or not own[0].startswith("-"):
         return [*line.path, *line.rest]
@@ -151,7 +151,7 @@ def _with_command_first(root: Any, line: CommandLine) -> list[str]:
 
 
 def _translate_command(root: Any, words: list[str]) -> list[str]:
-    """Replace the first words if they are another tool's."""
+    """Replace the first words with sloth's command if they are a command of another tool."""
     first, *rest = words
     pair = [word.lower() if word.endswith(("us", "ls")) else word.lower().removesuffix("s") for word in words[:2]]
     if rest and (ours := habits.COMMANDS.get(" ".join(pair)) or habits.COMMANDS.get(" ".join(reversed(pair)))):
@@ -205,7 +205,7 @@ def _names_objects(words: Sequence[str]) -> bool:
 
 
 def _guess_verb(line: CommandLine) -> list[str]:
-    """Return the rest of the line with a command of the group in front; nothing if none is likely."""
+    """Return the rest of the line, preceded by the group's most likely subcommand. Return [] if none is likely."""
     verbs = line.command.commands
     if not line.rest or line.rest[0].startswith("-") or line.rest[0].lstrip("v")[:1].isdigit():
         return next(([verb, *line.rest] for verb in habits.READING_VERBS if line.path and verb in verbs), [])
@@ -259,7 +259,7 @@ def _correct_words(line: CommandLine) -> list[str]:
 
 
 def _advise_if_unreadable(line: CommandLine, words: _Words, rest: list[str]) -> list[str]:
-    """Return the list that has a missing name, or the command's help; nothing if the corrected words can be read."""
+    """Return the `list` command that shows a missing name, or the command's help. Return [] if the arguments are valid."""
     try:
         line.command.make_context(line.name, list(rest), help_option_names=[])
     except click.MissingParameter as error:
@@ -337,7 +337,7 @@ def _place_arguments(line: CommandLine, words: _Words) -> None:
 
 
 def _find_first_step(line: CommandLine, words: _Words) -> list[str]:
-    """Return the `init` for somebody who creates a cluster that has no spec yet."""
+    """Return the `init` command to run first if the line would create a cluster that has no spec yet."""
     name, file = words.find_value("--cluster"), words.find_value("--file")
     if line.name in ("up", "init") and find_file_kind(Path(file)) == "importable":
         return ["init", "--from", file]

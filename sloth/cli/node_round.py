@@ -1,4 +1,4 @@
-"""What the timer of a control-plane node starts: `sloth maintain`, with the node's own copy of the state."""
+"""The entry point for the timer on a control-plane node: runs `sloth maintain` with the node's state replica."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 def run() -> None:
-    """Do one round, and exit."""
+    """Perform one maintenance run, and exit."""
     gc.set_threshold(20_000)  # as in `sloth.cli.entry`, and before most imports
     from sloth.cli import entry
     from sloth.errors import SlothError

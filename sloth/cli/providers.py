@@ -53,7 +53,7 @@ def register(group: typer.Typer) -> None:
 
 
 def list_providers() -> Outcome:
-    """Run the command."""
+    """List all registered providers, for `sloth providers list`."""
     from sloth import registry
 
     rows = [summary(registry.provider(name)) for name in registry.names("providers")]
@@ -61,7 +61,7 @@ def list_providers() -> Outcome:
 
 
 def show_provider(name: str, live: Options | None = None) -> Outcome:
-    """Run the command. With options it also asks the cloud. Raises SlothError."""
+    """Describe a provider, for `sloth providers show`. If `live` is given, also query the cloud. Raises SlothError."""
     from sloth import registry
 
     plugin = registry.provider(name)
@@ -72,7 +72,7 @@ def show_provider(name: str, live: Options | None = None) -> Outcome:
 
 
 def _live(plugin: Provider, options: Options) -> dict[str, Any]:
-    """What is available to the account of the spec, else of the credentials in the environment."""
+    """Query the cloud for what an account can use. The account is the spec's, or else that of the environment's credentials."""
     from sloth.contracts.cloud import Cloud
     from sloth.model.spec import ClusterSpec
     from sloth.runtime.cloud_engine import query_offer
@@ -111,7 +111,7 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
 
 
 def summary(plugin: Provider) -> dict[str, Any]:
-    """One row: name, kind, description, features, and whether its SDK is installed."""
+    """Return a provider's table row: name, kind, description, features, and whether its SDK is installed."""
     from sloth.contracts.cloud import Cloud
 
     cloud = plugin if isinstance(plugin, Cloud) else None
@@ -126,7 +126,7 @@ def summary(plugin: Provider) -> dict[str, Any]:
 
 
 def describe(plugin: Provider) -> dict[str, Any]:
-    """A provider's row, credentials, options and example."""
+    """Return a provider's summary together with its credentials, options and an example spec."""
     from sloth.config.assemble import assemble, own_pool_fields, pool_schema, resolve
     from sloth.contracts.cloud import Cloud
 
@@ -191,7 +191,7 @@ def _example(cloud: Cloud) -> str:
 
 
 def lines(data: Mapping[str, Any]) -> Iterator[str]:
-    """The text output."""
+    """Yield the lines of text that `sloth providers show` prints."""
     yield f"{data['name']} ({data['kind']}): {data['about']}"
     if data["kind"] == "cloud":
         yield f"can:      {', '.join(data['abilities']) or 'machines only'}"

@@ -1,4 +1,4 @@
-"""The command `sloth` itself: its help, options before a command, and command lines that cannot be read."""
+"""Implements the top-level `sloth` command: its help, options that precede a command, and usage errors."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Root(TyperGroup):
         formatter.write(format_overview(self))
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Move common options behind the command, which reads them."""
+        """Move the common options to after the subcommand, because the subcommand parses them."""
         ctx.meta[_TYPED] = list(args)
         line = split_line(self, args)
         if ctx.resilient_parsing:

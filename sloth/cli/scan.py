@@ -1,4 +1,4 @@
-"""`sloth scan`."""
+"""Defines the `sloth scan` command, which checks the security of a cluster."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ Exceptions = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth scan` command."""
 
     @verb(app, "scan", output=Output, adapt=_adapt)
     def scan(
@@ -56,7 +56,7 @@ def register(app: typer.Typer) -> None:
 
 
 def _adapt(values: dict[str, Any]) -> None:
-    """To the common options, SARIF and Markdown are text: errors go to stderr."""
+    """Present SARIF and Markdown to the common options as text output, so that errors go to stderr."""
     values["form"] = values["output"]
     if values["output"] != "json":
         values["output"] = "text"

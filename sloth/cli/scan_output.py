@@ -26,7 +26,7 @@ from sloth.security.finding import ScanReport, Severity
 
 
 class Sources(NamedTuple):
-    """The options of these names."""
+    """The values of the options --osv, --trivy and --exceptions."""
 
     osv: str
     trivy: Sequence[Path]
@@ -34,7 +34,7 @@ class Sources(NamedTuple):
 
 
 def show_scan(cluster: tuple[Options, Source, str], sources: Sources, form: str, threshold: Severity | None) -> Outcome:
-    """`cluster`: of `choose_cluster`. Raises SlothError."""
+    """Scan a cluster and format the report. `cluster` is the result of `choose_cluster`. Raises SlothError."""
     options, source, name = cluster
     if re.match(r"https?://.*[@?#]", sources.osv):
         raise UsageError("scan/osv-url", "the URL of OSV has a login or a query", hint="sloth scan --osv https://api.osv.dev")
@@ -56,7 +56,7 @@ def show_scan(cluster: tuple[Options, Source, str], sources: Sources, form: str,
 
 
 def _name_in_repository(files: Sequence[Path | None]) -> str:
-    """The first of these files, from the root of its checkout."""
+    """Return the path of the first given file, relative to the root of its Git checkout."""
     path = next(filter(None, files), Path("sloth.yaml")).resolve()
     root = next((each for each in path.parents if os.path.exists(each / ".git")), path.parent)
     return path.relative_to(root).as_posix()

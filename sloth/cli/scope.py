@@ -1,4 +1,4 @@
-"""The cluster of `ask`, `approve` and their neighbours: chosen as `sloth kube` chooses, and opened as a Scope."""
+"""Selects the cluster for `ask`, `approve` and similar commands as `sloth kube` does, and opens the cluster as a Scope."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Kubeconfig = Annotated[
 def run_in_scope(
     options: Options, context: str, namespace: str, work: Callable[[Scope], Awaitable[T]], kubeconfig: Path | None = None
 ) -> T:
-    """Run `work` in an event loop of its own. Raises SlothError."""
+    """Select the cluster, open it as a Scope, and run `work` in a new event loop. Raises SlothError."""
     return run_in_cluster(*choose_cluster(options, context, kubeconfig), namespace, work)
 
 
@@ -49,7 +49,10 @@ def run_in_cluster(options: Options, source: Source, name: str, namespace: str, 
 
 
 def choose_cluster(options: Options, context: str, kubeconfig: Path | None = None) -> tuple[Options, Source, str]:
-    """The options with the spec's files, if these chose it; its source; its name there. Raises SlothError."""
+    """Select the cluster, and return the options, the cluster's source and its name in that source.
+
+    If spec files selected the cluster, the options list those files. Raises SlothError.
+    """
     from sloth.runtime.spec_search import names_cluster
 
     if kubeconfig:
@@ -74,7 +77,7 @@ def choose_cluster(options: Options, context: str, kubeconfig: Path | None = Non
 
 
 def format_plans(plans: Sequence[Plan], options: Options) -> str:
-    """Each plan with the command that approves it."""
+    """Format each plan together with the command that approves the plan."""
     from shlex import quote
 
     from sloth.fleet.plans.plan import format_plan
@@ -85,5 +88,5 @@ def format_plans(plans: Sequence[Plan], options: Options) -> str:
 
 
 def format_answer(answer: Answer, options: Options) -> str:
-    """Its text, then its plans."""
+    """Format the assistant's answer: the text, followed by the proposed plans."""
     return "\n\n".join(filter(None, (answer.text.rstrip("\n"), format_plans(answer.plans, options))))

@@ -18,7 +18,7 @@ _SSH = Command("ssh", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth ssh` command."""
 
     @verb(app, "ssh")
     def ssh(
@@ -33,7 +33,7 @@ def register(app: typer.Typer) -> None:
 
 
 def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
-    """Run the command; exits with the remote exit code. Raises SlothError."""
+    """Open a shell or run `command` on the node `name`. The outcome has the remote exit code. Raises SlothError."""
     from sloth.phases.survey import Survey
     from sloth.runtime.applied_spec import find_with_members
     from sloth.runtime.context import run_context

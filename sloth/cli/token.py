@@ -13,7 +13,7 @@ from sloth.runtime.managed import recorded_tokens
 
 
 def give_token(options: Options, *, alone: bool) -> Outcome:
-    """An ExecCredential (kubernetes.io, "client-go credential plugins"). Raises SlothError."""
+    """Return a token as an ExecCredential (see "client-go credential plugins" on kubernetes.io). Raises SlothError."""
     if not alone:
         summary = "--token takes no other option: it is always that of your cloud credentials"
         raise UsageError("kubeconfig/options", summary, hint="sloth kubeconfig --help")

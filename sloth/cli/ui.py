@@ -1,4 +1,4 @@
-"""`sloth ui`: every cluster in the browser."""
+"""Defines the `sloth ui` command, which shows all clusters in the browser."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ Oidc = Annotated[Path | None, _team("--oidc", "The fields of spec.access.oidc, f
 
 
 class _WithGroups(Verb):
-    """A command that also has groups of commands. Typer's own groups would take its options before theirs, and drop them."""
+    """A command that also has subcommand groups.
+
+    A Typer group would accept the command's options before a subcommand and then drop them.
+    """
 
     @cached_property
     def commands(self) -> Mapping[str, Any]:
@@ -52,7 +55,7 @@ class _WithGroups(Verb):
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth ui` command."""
 
     @verb(app, "ui", cls=_WithGroups)
     def ui(

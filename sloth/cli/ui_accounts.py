@@ -1,4 +1,4 @@
-"""The work of `sloth ui users` and `sloth ui tokens`."""
+"""Implements `sloth ui users` and `sloth ui tokens`, which manage the local users and API tokens of the web UI."""
 
 from __future__ import annotations
 

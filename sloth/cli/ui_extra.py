@@ -1,4 +1,4 @@
-"""The libraries of `sloth ui` are an extra."""
+"""Checks that the optional libraries for `sloth ui` are installed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ _LIBRARIES = ("fastapi", "uvicorn", "argon2", "authlib", "joserfc", "limits")
 
 
 def require_extra() -> None:
-    """Raises UsageError."""
+    """Raise UsageError if a library of the `web` extra is not installed."""
     if missing := [name for name in _LIBRARIES if not find_spec(name)]:
         from sloth.errors import UsageError
         from sloth.install_hints import extra_hint

@@ -1,4 +1,4 @@
-"""`sloth ui users` and `sloth ui tokens`. They work on the server's data folder, also while it runs."""
+"""Defines `sloth ui users` and `sloth ui tokens`. They use the server's data directory, even while the server runs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Expires = Annotated[float, Duration("--expires", code="web/token", help="Lifetim
 
 
 def make_groups() -> typer.Typer:
-    """Return both groups."""
+    """Return a Typer app with the command groups `users` and `tokens`."""
     both, users, tokens = (
         typer.Typer(),
         typer.Typer(no_args_is_help=True, cls=Group),

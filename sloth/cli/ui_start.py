@@ -1,4 +1,4 @@
-"""What `sloth ui` does in a terminal: check its options, say where the server is, and open a browser."""
+"""Starts `sloth ui` from a terminal: checks the options, prints the server's address, and opens a browser."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.web.serve import Started, TeamSettings, serve_owner, serve_team
 
 
 def start(options: Options, team: TeamSettings, *, demo: bool, port: int | None, browser: bool, read_only: bool) -> None:
-    """Serve until a signal comes. The cluster of the common options is the one that opens, or is shared. Raises SlothError."""
+    """Serve the web UI until a signal arrives. The common options select the cluster to open or share. Raises SlothError."""
     _check_options(options, team, demo=demo, port=port)
     cluster = options.cluster
     if options.files or options.env:
@@ -81,7 +81,7 @@ def _describe_team(started: Started) -> str:
 
 
 class _LogToUser(logging.Handler):
-    """So that the server's log follows --log-format."""
+    """A log handler that sends the server's log to the user, so that the log follows --log-format."""
 
     def __init__(self, options: Options) -> None:
         super().__init__()

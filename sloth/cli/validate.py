@@ -10,7 +10,7 @@ from sloth.runtime.command import SpecFile, take_spec_argument, verb
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the `sloth validate` command."""
 
     @verb(app, "validate", adapt=take_spec_argument)
     def validate(options: Options, file: SpecFile = None) -> Outcome:

@@ -1,4 +1,4 @@
-"""`spec.access`: resolves `auto`, and explains nodes that do not answer because of it."""
+"""Resolves `auto` in `spec.access`, and explains when the firewall rules make a node unreachable."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _ADMITTED = "admitted"  # key in what the record remembers of a provider
 
 
 def access_of(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
-    """The spec's CIDRs. `resolve` returns this machine's and is called at most once, only for `auto`."""
+    """Return `spec.access` with `auto` resolved.
+
+    `resolve` returns this machine's CIDR, and is called at most once, only for `auto`.
+    """
     here = resolve() if AUTO in (*spec.access.ssh, *spec.access.api) else ""
 
     def each(words: tuple[str, ...]) -> tuple[str, ...]:
@@ -47,7 +50,10 @@ def with_node_sources(access: AccessSpec, spec: ClusterSpec, record: Record | No
 
 
 def keep_applied(applied: AccessSpec, wanted: AccessSpec) -> AccessSpec:
-    """Return the rules that are in force, with `auto` as the spec has it now. No source that has left the spec comes back."""
+    """Return the applied access rules that the spec still lists, with `auto` as the spec now has it.
+
+    A source that was removed from the spec is never restored.
+    """
 
     def each(before: tuple[str, ...], now: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(word for word in now if word == AUTO or word in before)
@@ -61,7 +67,7 @@ def admitted_at(record: Record, provider: str) -> str:
 
 
 def with_admitted(record: Record, provider: str, cidr: str) -> Record:
-    """Save that CIDR; "" forgets it."""
+    """Return the record with `cidr` stored as the value of `auto` for the provider. An empty `cidr` clears the value."""
     if admitted_at(record, provider) == cidr:
         return record
     memory = {key: value for key, value in record.providers.get(provider, {}).items() if key != _ADMITTED}
@@ -69,7 +75,10 @@ def with_admitted(record: Record, provider: str, cidr: str) -> Record:
 
 
 def explain_firewall(error: SlothError, record: Record) -> None:
-    """Add to the error of a cloud's node that does not answer who its firewall admits: the usual cause on another machine."""
+    """Add the sources that the cloud's firewall allows to the error of an unreachable node.
+
+    The firewall is the usual cause when sloth runs on another machine.
+    """
     at_cloud = any(error.where in record.placements(provider) for provider in record.providers)
     admitted = record.document.get("spec", {}).get("access", {}).get("ssh", ())
     if error.code != "connect/unreachable" or not at_cloud or not admitted or "0.0.0.0/0" in admitted:

@@ -37,7 +37,7 @@ Chosen = tuple[dict[str, Placement], list[ConfigError]]
 
 @dataclass(frozen=True, kw_only=True)
 class Attempts:
-    """What follows from the nodes' predecessors, and from earlier attempts to create them."""
+    """Constraints on placement that result from the nodes' predecessors and from earlier attempts to create the nodes."""
 
     refused: frozenset[Choice] = frozenset()  # chosen only if nothing else is left
     locations: Mapping[str, str] = field(default_factory=dict)  # node -> where its volumes or its kept address are
@@ -66,7 +66,7 @@ def choose(
     pinned: Mapping[str, str] | None = None,
     attempts: Attempts | None = None,
 ) -> Chosen:
-    """Placements of the nodes `new` (by name), and all problems. `known` = placements of the nodes that stay.
+    """Return the placements of the nodes named in `new`, and all problems. `known` has the placements of the remaining nodes.
 
     A placement has `size`, `location`, `image` (an id), `image_name` (its key in sloth.lock); `price` per month and `currency`
     if known; `why` if the first choice was not available; `architecture` unless it is amd64. `pinned` = ids by image name, from
@@ -105,7 +105,7 @@ def skipped_size_notes(cloud: Cloud, spec: ClusterSpec, catalogue: Catalogue, ne
 
 
 def doubtful_size_notes(spec: ClusterSpec, catalogue: Catalogue, placements: Mapping[str, Placement]) -> list[str]:
-    """Name chosen sizes that are smaller than advised, and those of control planes that the cloud does not describe."""
+    """Return notes on chosen sizes that are smaller than advised, and on control-plane sizes that the cloud does not describe."""
     distribution = spec.kubernetes.distribution
     notes = []
     for name, placement in placements.items():
@@ -168,14 +168,14 @@ def _place(
 
 
 def _sizes_of(request: PoolRequest, catalogue: Catalogue) -> list[str]:
-    """Usable sizes of the list."""
+    """Return the pool's sizes that exist, are large enough and can boot the pool's image."""
     known = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
     large_enough = [size for size in known if not describe_shortfall(request, catalogue, size)]
     return [size for size in large_enough if is_bootable(catalogue, request.images, size)]
 
 
 def _why(request: PoolRequest, size: str, place: str, turn: str, inherited: str) -> dict[str, str]:
-    """Why this is not the first choice; empty if it is."""
+    """Return the placement fields that explain why the size or location is a fallback. Return {} for the first choice."""
     if place == inherited:
         return {} if size == request.sizes[0] else {"why": f"{request.sizes[0]} is not available in {place}"}
     if inherited in request.locations:

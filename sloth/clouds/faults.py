@@ -59,7 +59,7 @@ def size_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]
 
 
 def _advise_for_unknown(request: PoolRequest, catalogue: Catalogue, size: str) -> str:
-    """Advise on a size that is mistyped or retired; only the price list may tell which."""
+    """Return the hint for an unknown size. The size is mistyped or retired, and only the price list may tell which."""
     other_size = advise_size(request, catalogue, request.locations)
     if other_size and size in catalogue.prices.sizes:
         return other_size
@@ -68,7 +68,7 @@ def _advise_for_unknown(request: PoolRequest, catalogue: Catalogue, size: str) -
 
 
 def location_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
-    """Errors for unknown locations of a pool. Each one counts, because the nodes should be spread."""
+    """Return an error for every unknown location of a pool, because the nodes should be spread over all its locations."""
     return [
         ConfigError(
             "cloud/unknown-location",

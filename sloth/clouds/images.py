@@ -1,4 +1,4 @@
-"""Chooses the image of a new node: the spec's or the first default on offer, at the id that sloth.lock pins."""
+"""Chooses the image of a new node: the spec's image or the first available default, with the id that sloth.lock pins."""
 
 from __future__ import annotations
 
@@ -46,7 +46,10 @@ class Images:
         return None
 
     def mark_withdrawn(self, placement: Placement) -> Placement:
-        """Add the pinned id that the placement's image succeeds, if any. The lock follows once the node is in the record."""
+        """Note in the placement the pinned image id that its image replaces, if any.
+
+        sloth.lock is updated once the node is in the record.
+        """
         pin = self.pinned.get(placement["image_name"], placement["image"])
         return placement if pin == placement["image"] else {**placement, "withdrawn_image": pin}
 
@@ -65,7 +68,7 @@ class Images:
 
 
 def describe_withdrawn(placements: Iterable[Placement]) -> list[str]:
-    """Say which pins these new nodes change."""
+    """Return a message for each withdrawn pinned image that these placements replace."""
     return sorted(
         {
             f"the pinned image {place['withdrawn_image']} is withdrawn, so new nodes and sloth.lock get {place['image']} "

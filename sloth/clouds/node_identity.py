@@ -1,4 +1,4 @@
-"""The identity of a machine at a cloud whose metadata service would give its tokens to pods too.
+"""Tracks the identity of a machine at a cloud whose metadata service would also give the machine's tokens to pods.
 
 It is fixed when the machine is created, so the node's filter is there before the first pod and stays as long as the identity.
 """
@@ -28,6 +28,6 @@ def identity_of(pool: PoolSpec) -> str:
 
 
 def outdated_identity(pool: PoolSpec, placement: Mapping[str, Any]) -> list[str]:
-    """List the pool's field if a machine with this placement has another identity."""
+    """Return the name of the pool's role field in a list if the placement's identity differs from the pool's, otherwise []."""
     cloud = cloud_named(pool.provider)
     return [cloud.role_field] if cloud and placement.get(IDENTITY, "") != identity_of(pool) else []

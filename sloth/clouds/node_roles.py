@@ -1,4 +1,4 @@
-"""The rights of nodes at their cloud: roles and further firewalls.
+"""Tracks the permissions of nodes at their cloud: roles and additional firewalls.
 
 Placements remember them, because pods need them until a removed pool is drained.
 """
@@ -23,7 +23,7 @@ def roles_of(cloud: Cloud, spec: ClusterSpec, placements: Placements) -> dict[st
 
 
 def groups_of(cloud: Cloud, spec: ClusterSpec, placements: Placements) -> dict[str, Any]:
-    """Map pools to their further firewalls, by the same rule."""
+    """Map pools to their additional firewalls: as in the spec, or as last applied for a pool that has left the spec."""
     return _with_applied({pool.name: cloud.node_groups(spec, pool) for pool in cloud.pools(spec)}, placements, _GROUPS)
 
 

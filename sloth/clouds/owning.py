@@ -1,4 +1,4 @@
-"""Lets a plugin's program say how far sloth owns the properties of a resource. See docs/reference/drift.md."""
+"""Lets a plugin's Pulumi program declare to what extent sloth owns a resource's properties. See docs/reference/drift.md."""
 
 from __future__ import annotations
 
@@ -22,7 +22,9 @@ def owning(
     merged: Mapping[str, Merge] | None = None,
     computed: Collection[str] = (),
 ) -> T:
-    """Mark properties of a declared resource by the engine's paths, such as `vpcConfig.subnetIds`, and return the resource.
+    """Mark to what extent sloth owns the properties of a declared resource, and return the resource.
+
+    Properties are given as Pulumi paths, such as `vpcConfig.subnetIds`.
 
     `Marks` explains the kinds. Call it once for a resource.
     """
@@ -36,5 +38,5 @@ def owning(
 
 
 def collect_marks(by_name: MutableMapping[str, Marks]) -> None:
-    """Store the marks that the running program sets from now on."""
+    """Store in `by_name` the ownership marks that the running Pulumi program sets from now on."""
     _COLLECTED.set(by_name)

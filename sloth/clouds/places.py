@@ -70,18 +70,21 @@ def _list_similar_sizes(cloud: Cloud, size: str) -> tuple[str, ...]:
 
 @dataclass
 class Spread:
-    """Number of nodes per location: a new one goes where its pool has fewest nodes, then its role, then in listed order."""
+    """Counts nodes per location, to spread new nodes.
+
+    A new node goes where its pool has the fewest nodes; ties are decided by the count for its role, then by the listed order.
+    """
 
     _pool: Counter[tuple[str, str]] = field(default_factory=Counter)
     _role: Counter[tuple[str, str]] = field(default_factory=Counter)
 
     def add(self, pool: PoolSpec, location: str) -> None:
-        """Count one more node of that pool there."""
+        """Count one more node of `pool` in `location`."""
         self._pool[pool.name, location] += 1
         self._role[pool.role, location] += 1
 
     def order(self, pool: PoolSpec, locations: Sequence[str]) -> list[str]:
-        """Locations in the order to use them."""
+        """Sort the locations so that the best location for a new node of `pool` comes first."""
         return sorted(locations, key=lambda place: (self._pool[pool.name, place], self._role[pool.role, place]))
 
 
@@ -91,13 +94,13 @@ def size_of(catalogue: Catalogue, name: str) -> Size:
 
 
 def describe_shortfall(request: PoolRequest, catalogue: Catalogue, name: str) -> str:
-    """Say what a size has too little of for the pool's nodes; "" if nothing, as far as the cloud reports it."""
+    """Describe the CPUs or memory that a size lacks for the pool's nodes. Return "" if the cloud reports no shortfall."""
     size = size_of(catalogue, name)
     return needs_of(request.distribution).minimum(request.pool.role).describe_shortfall(size.cpus, size.memory)
 
 
 def is_offered(catalogue: Catalogue, name: str, location: str) -> bool:
-    """Whether that size is available there, as far as the cloud reports it."""
+    """Return whether the size `name` is available in `location`, as far as the cloud reports it."""
     return size_of(catalogue, name).is_offered(location)
 
 
@@ -116,7 +119,7 @@ def is_bootable(catalogue: Catalogue, images: Sequence[str], size: str) -> bool:
 
 
 def image_key(catalogue: Catalogue, name: str, location: str, architecture: str = AMD64) -> str:
-    """The catalogue's key of an image there: `NAME@LOCATION` if ids differ between locations, else `NAME`."""
+    """Return the catalogue's key for an image: `NAME@LOCATION` if the ids differ between locations, otherwise `NAME`."""
     name = image_for(name, architecture)
     here = f"{name}@{location}"
     return here if here in catalogue.images else name

@@ -1,4 +1,4 @@
-"""Turns placements into items of a bill, and finds the cheapest stand-in for a size that cannot be had."""
+"""Converts placements into bill items, and finds the cheapest substitute for an unavailable size."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.model.spec import ClusterSpec
 
 
 def make_bill_item(spec: ClusterSpec, provider: str, name: str, placement: Placement, count: int = 1) -> BillItem:
-    """Describe a placement for a bill. Its pool's `price` goes before the list's."""
+    """Build the bill item for a placement. The pool's `price` takes precedence over the list price."""
     price, currency = placement.get("price"), placement.get("currency", "")
     if declared := _find_declared_price(spec, placement):
         price, currency = declared.cents / 100, declared.currency
@@ -42,7 +42,7 @@ def _find_declared_price(spec: ClusterSpec, placement: Placement) -> Money | Non
 
 
 def advise_size(request: PoolRequest, catalogue: Catalogue, locations: Sequence[str]) -> str:
-    """Name the cheapest available size that can stand in for the pool's first; "" if none is known."""
+    """Return a hint that names the cheapest available substitute for the pool's first size, or "" if none is known."""
     stand_ins = _find_stand_ins(request, catalogue)
     offers = []
     for size, location in product(stand_ins.values(), locations):
@@ -60,7 +60,7 @@ def advise_size(request: PoolRequest, catalogue: Catalogue, locations: Sequence[
 
 
 def _find_stand_ins(request: PoolRequest, catalogue: Catalogue) -> dict[str, Size]:
-    """Return the other sizes that have the architecture of the pool's first, and are no smaller."""
+    """Return the other sizes that have the same architecture as the pool's first size and are at least as large."""
     sizes = {**catalogue.prices.sizes, **(catalogue.sizes or {})}  # the account's own offer goes before the list
     needs = needs_of(request.distribution)
     wanted = sizes.get(request.sizes[0])

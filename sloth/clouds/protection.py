@@ -1,4 +1,4 @@
-"""`spec.protect` and the deletion protections of clouds: what would destroy nodes or data is refused."""
+"""Refuses to destroy nodes or data that `spec.protect` or a cloud's deletion protection covers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sloth.model.words import name_some
 
 
 def refuse_if_protected(spec: ClusterSpec, consequence: str, *, code: str = "usage/protected") -> None:
-    """Raises UsageError. `consequence` is like "nodes cannot be removed"."""
+    """Raise UsageError if `spec.protect` is set. `consequence` completes the message, as in "nodes cannot be removed"."""
     if spec.protect:
         raise UsageError(
             code,

@@ -21,7 +21,7 @@ _MOST = 64  # bytes of an answer
 
 @cache
 def public_address() -> str:
-    """The address as a CIDR with a single address, determined once per run. Raises ConfigError."""
+    """Return this machine's public address as a single-address CIDR, determined once per run. Raises ConfigError."""
     return ask(SERVICES)
 
 
@@ -29,7 +29,7 @@ forget = public_address.cache_clear
 
 
 def ask(services: Sequence[str]) -> str:
-    """Ask these services. Raises ConfigError if none answers, or if two differ."""
+    """Query the services for this machine's public address. Raises ConfigError if none responds or if they disagree."""
     answers: dict[str, str] = {}
     failures: dict[str, str] = {}
 

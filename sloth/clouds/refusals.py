@@ -1,4 +1,4 @@
-"""Sizes and locations that a cloud has refused for lack of capacity.
+"""Tracks the sizes and locations that a cloud has refused for lack of capacity.
 
 They stay in the record until the machines exist or nothing is left to try, so that the next run or plan goes on from there.
 """
@@ -17,7 +17,10 @@ _KEY = "refused"  # in what the record remembers of a provider
 
 
 class Choice(NamedTuple):
-    """A size in a location. It is a pool's own, because spot machines and placement groups have their own capacity."""
+    """A size in a location for one pool.
+
+    Choices are per pool, because spot machines and placement groups have their own capacity.
+    """
 
     pool: str
     size: str
@@ -30,7 +33,7 @@ class Choice(NamedTuple):
 
 
 class NoCapacity(MachinesError):
-    """A cloud refused the servers of the nodes `refused`. `waiting` are these and all others without a server."""
+    """A cloud had no capacity for the nodes in `refused`. `waiting` lists those nodes and all others without a server."""
 
     def __init__(self, error: SlothError, *, provider: str, refused: Collection[str], waiting: Collection[str]) -> None:
         super().__init__(error.code, error.summary, hint=error.hint, detail=error.detail, where=error.where)
@@ -40,14 +43,14 @@ class NoCapacity(MachinesError):
 
 
 def refused_choices(record: Record | None, provider: str) -> frozenset[Choice]:
-    """Read what that provider has refused."""
+    """Return the sizes and locations that the provider has refused, as stored in the record."""
     if record is None:
         return frozenset()
     return frozenset(Choice(*row) for row in record.providers.get(provider, {}).get(_KEY, ()))
 
 
 def with_refused(record: Record, provider: str, choices: Collection[Choice]) -> Record:
-    """Replace what that provider has refused."""
+    """Return the record with the provider's refused sizes and locations replaced by `choices`."""
     memory = {key: value for key, value in record.providers.get(provider, {}).items() if key != _KEY}
     if choices:
         memory[_KEY] = [list(choice) for choice in sorted(choices)]

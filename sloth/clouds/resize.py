@@ -1,4 +1,4 @@
-"""Decides the sizes in a node's placement from the spec and from what the cloud has. Pure functions."""
+"""Decides the machine and disk sizes in a node's placement from the spec and the actual sizes. All functions are pure."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class PoolSizes:
 
     @classmethod
     def of(cls, cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, document: Mapping[str, Any]) -> PoolSizes:
-        """Read a pool from the spec, and from the `document` that the record has."""
+        """Read a pool's sizes from the spec, and its last applied disk sizes from the record's `document`."""
         disks = list_wanted_disks(cloud.sizing, cloud.options(spec), pool.options)
         applied = document.get("spec") or {}
         provider = (applied.get("providers") or {}).get(cloud.name) or {}
@@ -51,11 +51,11 @@ class PoolSizes:
         return placement
 
     def list_differing_disks(self, placement: Placement) -> list[str]:
-        """Name the disks that the pool wants in another size. Size 0 leaves a system disk to the machine type."""
+        """List the disks whose size differs from the pool's. With size 0, the machine type determines the system disk."""
         return [disk for disk, size in list_disks(placement).items() if self.disks.get(disk) not in (None, 0, size)]
 
     def needs_measuring(self, placement: Placement) -> bool:
-        """Whether the placement could change with what the cloud has."""
+        """Return whether the actual sizes at the cloud could change the placement."""
         is_first_choice = placement["size"] in self.machine_types[:1]
         return bool(self.list_differing_disks(placement) or (self.sizing.server and not is_first_choice))
 
@@ -70,7 +70,7 @@ class Resized:
 
 
 def resize(placement: Placement, wanted: PoolSizes, measured: Measured) -> Resized:
-    """Follow the spec where the cloud has done so already, or can do so in place. No disk gets smaller than it is."""
+    """Update a placement to the spec's sizes where the cloud already has them or can resize in place. Disks never shrink."""
     result = Resized(placement)
     if measured.size != placement["size"] and measured.size in wanted.machine_types:
         rest = {key: value for key, value in placement.items() if key not in ("price", "currency", "why", FIRST_PRICE)}

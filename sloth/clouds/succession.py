@@ -1,4 +1,4 @@
-"""Which location a new node inherits. A cloud's disk cannot leave its location, so its pod needs a successor there."""
+"""Decides which location a new node inherits. A cloud disk cannot leave its location, so its pod needs a successor node there."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class _Place(NamedTuple):
 
 
 def inherit_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Collection[str]) -> dict[str, str]:
-    """Map those of the plan's nodes `names` that have a predecessor to its location, if their pool still lists that.
+    """Map each node in `names` that has a predecessor to the predecessor's location, if the node's pool still lists it.
 
     A node succeeds its own former machine, and a spare the node that it stands in for. The others share the locations of the
     nodes that leave or have left: first those of their pool, then those of their role.
@@ -73,7 +73,10 @@ def read_location(record: Record, lease: Lease) -> str:
 
 
 def _share(spec: ClusterSpec, new: Sequence[Lease], places: Sequence[_Place], counts: Counter[tuple[str, str]]) -> dict[str, str]:
-    """Give each place to one node. `counts` are the nodes by pool and location: too few successors cover the most locations."""
+    """Assign each vacated location to one new node.
+
+    `counts` has the number of nodes by pool and location, so that too few successors still cover as many locations as possible.
+    """
     vacant = Counter(places)
     shared: dict[str, str] = {}
     choosiest_first = sorted(new, key=lambda lease: len(_list_locations(spec, lease)))
@@ -90,7 +93,7 @@ def _share(spec: ClusterSpec, new: Sequence[Lease], places: Sequence[_Place], co
 
 
 def _read_held_location(record: Record, lease: Lease, *, is_new: bool) -> str:
-    """Return where a node is. For one that is placed again, that is where its last machine was, not the last attempt."""
+    """Return a node's location. For a node that is placed again, return its last machine's location, not the last attempt's."""
     node = record.node(lease.name)
     if node.host_keys or not is_new:
         return read_location(record, lease)

@@ -1,4 +1,4 @@
-"""Keeps the limits that an account's owners have put into the trust policy of an IAM role. Pure functions."""
+"""Preserves the restrictions that an account's owners have added to an IAM role's trust policy. All functions are pure."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def _is_for_service(mine: Statement, other: Statement) -> bool:
 
 
 def _limit(mine: Statement, other: Statement) -> dict[str, Any]:
-    """Return sloth's statement with the other's name and conditions, for the actions that both have."""
+    """Return sloth's statement `mine` with the Sid and conditions of `other`, limited to the actions that both have."""
     actions = [action for action in _as_list(other.get("Action")) if action in _as_list(mine["Action"])]
     is_same = actions == _as_list(other.get("Action"))
     conditions = dict(other.get("Condition") or {})
@@ -48,5 +48,5 @@ def _limit(mine: Statement, other: Statement) -> dict[str, Any]:
 
 
 def _as_list(value: Any) -> list[Any]:
-    """IAM writes a list of one item as that item."""
+    """Return a policy value as a list, because IAM writes a one-item list as the bare item."""
     return list(value) if isinstance(value, list) else [value] if value else []

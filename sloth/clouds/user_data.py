@@ -35,8 +35,9 @@ def user_data(
     files: Mapping[str, str] = EMPTY,
     way_out: NatRoute | None = None,
 ) -> Secret:
-    """The text, at most LIMIT bytes. `packages` = Debian packages for the node; `files` = files that must exist before sshd
-    starts, with their contents; `way_out` = for clouds without NAT.
+    """Render a machine's cloud-config, which is at most LIMIT bytes. `packages` are Debian packages for the node.
+
+    `files` maps paths to contents that must exist before sshd starts. `way_out` is the internet route for clouds without NAT.
     """
     prepare = ["cloud-init-per", "once", "sloth-prepare", "sh", "-c", text("prepare.sh"), "sh", *dict.fromkeys(packages)]
     public = bool(request.placement.get("public", request.options.get("public", True)))
@@ -68,7 +69,7 @@ def user_data(
 
 
 def _first_steps(way: NatRoute | None, prepare: list[str], *, public: bool) -> list[list[str]]:
-    """Steps before logins are possible: the preparation, and internet access of private nodes without NAT."""
+    """Return the commands that run before sshd starts: the preparation, and internet access for private nodes without NAT."""
     if way is None or (public and not way.forwards):
         return [prepare]
     if public:
@@ -85,7 +86,7 @@ def _first_steps(way: NatRoute | None, prepare: list[str], *, public: bool) -> l
 
 
 def _write(path: str, content: str) -> list[str]:
-    """Write files directly, because cloud-init's `write_files` runs later."""
+    """Return a boot command that writes a file directly, because cloud-init's `write_files` runs later."""
     code = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1"'
     return ["cloud-init-per", "once", f"sloth-{path.replace('/', '-')}", "sh", "-c", code, "sh", path, content]
 
@@ -106,7 +107,7 @@ def text(name: str) -> str:
 
 
 def label(volume: str) -> str:
-    """Label of a volume's file system. Its prefix is not used by disks of images."""
+    """Return the label of a volume's file system. The disks of images do not use the label's prefix."""
     if len(volume) <= _LABEL - len(_MARK):
         return _MARK + volume
     return f"{_MARK}{hashlib.sha256(volume.encode()).hexdigest()[: _LABEL - len(_MARK)]}"

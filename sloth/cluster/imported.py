@@ -215,7 +215,7 @@ def _drop_mark(options: Options, cluster: str) -> None:
 
 
 def _list_unknown_copies(options: Options, loaded: Loaded, record: Record) -> list[str]:
-    """Return a warning for each volume copy that `--keep-volumes` made after the export, as it may be the only copy."""
+    """Return a warning for each volume backup that `--keep-volumes` made after the export, as it may be the only copy."""
     with suppress(SlothError):
         place = place_of(options, loaded.spec)
         known = {kept.copy.file for kept in kept_volumes(record)}

@@ -1,4 +1,7 @@
-"""Copies the volumes of drained nodes for `nodes replace --keep-volumes`. The `KeptVolumes` phase restores them on new nodes."""
+"""Backs up the volumes of drained nodes for `nodes replace --keep-volumes`.
+
+The `KeptVolumes` phase restores the backups on the new nodes.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +71,7 @@ def plan_copies(context: RunContext, names: Collection[str], going: Collection[s
 
 
 def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
-    """Drain the nodes that hold these volumes, and store a verified copy of each volume. Raises SlothError."""
+    """Drain the nodes that hold these volumes, and store a verified backup of each volume. Raises SlothError."""
     if not volumes:
         return
     tools, place = context.tools, _place(context)
@@ -93,7 +96,7 @@ def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
 
 
 def _must_reuse(context: RunContext, earlier: KeptVolume, place: Place, absent: Collection[str]) -> bool:
-    """Return whether a volume's copy from an interrupted run must be reused instead of copying the volume again.
+    """Return whether a volume's backup from an interrupted run must be reused instead of backing up the volume again.
 
     That copy is the only complete data if the node has already been recreated or partly cleaned. Raises SlothError if the copy is
     needed but damaged.

@@ -142,7 +142,7 @@ def rehearse(options: Options, loaded: Loaded, targets: Sequence[str] = (), *, r
 
 
 def _list_dependencies(context: RunContext, cluster: Cluster, plan: UpPlan) -> list[str]:
-    """Say what each application will depend on. If nodes come or go, the present pods say nothing about that."""
+    """Describe what each application will depend on. If nodes are added or removed, the current pods cannot show this."""
     names = {entry.name for entry in cluster.spec.addons if entry.use}
     if not names:
         return []
@@ -272,7 +272,7 @@ def still_true(then: SavedPlan, options: Options, loaded: Loaded) -> Rehearsed:
 
 
 def same_revision(checked: Rehearsed, record: Record) -> None:
-    """Raise StateError if another run has changed the state since `still_true` verified the plan. Call this under the lock."""
+    """Raise StateError if another run has changed the state since the saved plan was verified. Call this under the lock."""
     if checked.saved and record.revision != checked.revision:
         raise has_moved([f"state: planned with revision {checked.revision}, now {record.revision}"], checked.saved)
 

@@ -14,7 +14,7 @@ _STEP = f"raise the state's schema to {SCHEMA}"
 
 
 def describe_new_schema(record: Record) -> str:
-    """Return what `plan` and `up` announce if `up` raises the schema of this state."""
+    """Return the warning that `plan` and `up` print if `up` raises the schema of this state."""
     return (
         f"`up` raises the state's schema from {record.schema} to {SCHEMA}, which cannot be undone. Older releases then refuse "
         f"{record.cluster}, so give colleagues and pipelines sloth {__version__}"
@@ -28,16 +28,19 @@ def with_schema_step(plan: UpPlan) -> UpPlan:
 
 @dataclass(frozen=True)
 class RaiseSchema:
-    """A phase that runs before `up` configures a node, so that no older release can undo the work of an interrupted run."""
+    """A phase that raises the state's schema.
+
+    It runs before `up` configures a node, so that no older release can undo the work of an interrupted run.
+    """
 
     title: str = "Migrate the state"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Save the state with today's schema. Raises StateError."""
+        """Save the state with the current schema version. Raises StateError."""
         yield Say(text=describe_new_schema(cluster.record), warning=True)
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, schema=SCHEMA))))
 
 
 def list_schema_phases(record: Record) -> list[RaiseSchema]:
-    """List the phase that raises the schema, unless the state already has today's schema."""
+    """List the phase that raises the schema, unless the state already has the current schema version."""
     return [RaiseSchema()] if record.schema < SCHEMA else []

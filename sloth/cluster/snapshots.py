@@ -36,7 +36,7 @@ class Snapshot:
 
 @dataclass(frozen=True)
 class FindSnapshots:
-    """A read-only phase that passes all snapshots to `report`. Only those of the addon `volume-snapshots` may ever go."""
+    """A read-only phase that passes all snapshots to `report`. Only snapshots of the addon `volume-snapshots` may be deleted."""
 
     report: Callable[[Sequence[Snapshot]], None]
     deletes_own: bool

@@ -220,7 +220,9 @@ def find_loss(
 
 
 def list_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> Loss:
-    """Like `find_loss`, but raise KubernetesError if the API cannot list the volumes, unless data loss is `allowed`.
+    """Find the volumes that these nodes would lose.
+
+    Raises KubernetesError if the API cannot list them, unless data loss is `allowed`.
 
     It is not an error if the API is down because machines are stopped. `up` starts those machines, and the volume guard checks
     again before the drain.
@@ -255,7 +257,7 @@ def announce_strays(context: RunContext, loss: Loss) -> list[Volume]:
 
 
 def with_waiting_copies(loss: Loss, record: Record) -> Loss:
-    """Add the volume copies of an unfinished replacement to the loss, because their keys are deleted with the state."""
+    """Add the volume backups of an unfinished replacement to the loss, because their keys are deleted with the state."""
     named = {volume.name for volume in loss.volumes}
     waiting = [kept.copy.as_volume() for kept in kept_volumes(record) if kept.copy.volume not in named]
     return replace(loss, volumes=[*loss.volumes, *waiting])

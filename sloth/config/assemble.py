@@ -49,13 +49,13 @@ def read_kubernetes_fields() -> Mapping[str, Any]:
 
 
 def version_schema(document: Schema) -> Schema:
-    """Return the part for `spec.kubernetes.version`."""
+    """Return the part of the schema that describes `spec.kubernetes.version`."""
     part: Schema = document["properties"]["spec"]["properties"]["kubernetes"]["properties"]["version"]
     return part
 
 
 def assemble(providers: Iterable[str], distributions: Iterable[str], addons: Iterable[str] = ()) -> Schema:
-    """The schema with the fields of these plugins; others are known by name only and not imported."""
+    """Build the spec's schema with the fields of these plugins. Other plugins appear only by name, and are not imported."""
     document = core()
     _addons(document["$defs"]["addon"], addons)
     pool = document["$defs"]["pool"]
@@ -75,7 +75,7 @@ def assemble(providers: Iterable[str], distributions: Iterable[str], addons: Ite
 
 
 def pool_schema(document: Schema, provider: str) -> Schema:
-    """Schema of a pool with that provider; the common fields for an unknown provider."""
+    """Return the schema of a pool that uses `provider`. For an unknown provider, the schema has only the common fields."""
     pool: Schema = document["$defs"]["pool"]
     for branch in pool["allOf"]:
         if provider in branch["x-provider"]:
@@ -90,7 +90,7 @@ def own_pool_fields(document: Schema, provider: str) -> frozenset[str]:
 
 
 def resolve(document: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
-    """`node` with its `$ref` (always to `#/$defs/NAME`) followed; its own keywords win."""
+    """Return `node` merged with the target of its `$ref`, which is always `#/$defs/NAME`. The node's own keywords win."""
     if "$ref" not in node:
         return node
     target = document["$defs"][node["$ref"].removeprefix("#/$defs/")]
@@ -109,7 +109,7 @@ def _choices(node: Schema, names: Iterable[str]) -> None:
 
 
 def _addons(node: Schema, names: Iterable[str]) -> None:
-    """Names of all addons, and the values of these."""
+    """Add the names of all known addons to the addon schema `node`, and the value schemas of the addons in `names`."""
     known = sorted((*registry.names("addons"), *TEMPLATES))
     _choices(node["then"], known)
     external = {"anyOf": [{"required": [field]} for field in ("chart", "path", "git", "oci", "use")]}
@@ -166,7 +166,7 @@ def _branch(name: str, schema: Schema) -> Schema:
 
 
 def _dispatch(common: Schema, branches: list[Schema]) -> Schema:
-    """Check each pool with its provider's schema, so that fields of other providers are unknown."""
+    """Build the schema that checks each pool against its provider's schema, so that other providers' fields are rejected."""
     return {
         "type": "object",
         "title": common["title"],

@@ -60,7 +60,7 @@ _DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")  # other names of dock
 
 
 def build(document: Schema, given: Mapping[str, Any]) -> ClusterSpec:
-    """The spec that the rest of sloth works with."""
+    """Build the ClusterSpec from `given`, a valid spec with its defaults filled in. `document` is the spec's schema."""
     spec = given["spec"]
     isolates = spec.get("isolateApplications", True)
     isolation = {"is_isolated": isolates, "is_isolated_by_default": "isolateApplications" not in spec}

@@ -1,4 +1,4 @@
-"""Checks a spec: its form with JSON Schema, then rules across fields. All problems are reported together."""
+"""Validates a spec: first its structure with JSON Schema, then the cross-field rules. All problems are reported together."""
 
 from __future__ import annotations
 
@@ -89,7 +89,10 @@ def _tolerate(checked: Checked, findings: Sequence[Finding], kept: Kept | None) 
 
 
 def _set_default_version(document: Schema, given: Any, kept: Kept | None) -> None:
-    """Make the default the cluster's own minor, so that the rules judge by it; else one that the distribution has."""
+    """Set the schema's default version to the cluster's current minor version, so that the rules check against it.
+
+    Otherwise, use a minor version that the distribution supports.
+    """
     schema = version_schema(document)
     for name in _distributions(given):
         minors = [minor_text(version) for version in registry.distribution(name).versions()]
@@ -100,7 +103,7 @@ def _set_default_version(document: Schema, given: Any, kept: Kept | None) -> Non
 
 
 def _across(document: Schema, given: Any, faults: Sequence[Fault], places: Places) -> tuple[Checked | None, list[Finding]]:
-    """Rules across fields, applied to the valid parts of the spec."""
+    """Apply the cross-field rules to the valid parts of the spec. Return the built spec, if any, and the findings."""
     effective = salvage(document, given, faults)
     if effective is None:
         return None, []
@@ -113,7 +116,7 @@ def _across(document: Schema, given: Any, faults: Sequence[Fault], places: Place
 
 
 def _providers(given: Any) -> tuple[str, ...]:
-    """Known providers in this spec, and the default one if none is named."""
+    """Return the registered providers that the spec names, and the default provider for pools that name none."""
     spec = given.get("spec") if isinstance(given, dict) else None
     pools = spec.get("pools") if isinstance(spec, dict) else None
     options = spec.get("providers") if isinstance(spec, dict) else None

@@ -1,4 +1,4 @@
-"""Fills in defaults: those in the schema, and a few that depend on other fields."""
+"""Fills in the defaults of a spec: the defaults in the schema, and a few that depend on other fields."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def fill(document: Schema, given: dict[str, Any]) -> frozenset[Path]:
 
 
 def fill_schema(document: Schema, given: dict[str, Any]) -> None:
-    """Complete valid data of another schema than the spec's in place."""
+    """Fill in the defaults of the schema `document` in place, for valid data that is not a spec."""
     _fill(document, document, given, (), set())
 
 

@@ -1,4 +1,4 @@
-"""One field of the spec, from the published schema: for `sloth explain`."""
+"""Describes one field of the spec from the published schema, for `sloth explain`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from sloth.errors import UsageError
 
 
 def describe_field(path: str) -> dict[str, Any]:
-    """Path, type, description, default, example and inner fields of a field such as `spec.pools.count`. Raises UsageError."""
+    """Return the path, type, description, default, example and child fields of a field such as `spec.pools.count`.
+
+    Raises UsageError.
+    """
     document = assemble(registry.names("providers"), registry.names("distributions"))
     words = [word for word in re.split(r"[.\[\]]+", path) if word and not word.isdecimal()]
     if words and words[0] not in document["properties"]:
@@ -44,7 +47,7 @@ def describe_field(path: str) -> dict[str, Any]:
 
 
 def _inner(document: Schema, field: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields in a map, or in the maps of a list; those of a pool with every provider."""
+    """Return the fields of a map, or of the maps in a list. For a pool, the fields of all providers are included."""
     items = resolve(document, field.get("items") or {})
     found = {**field.get("properties", {}), **items.get("properties", {}), **items.get("x-common", {}).get("properties", {})}
     for branch in items.get("allOf", ()):

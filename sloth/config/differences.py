@@ -1,4 +1,4 @@
-"""Names the fields in which a spec differs from a recorded one."""
+"""Lists the fields in which a spec differs from the spec that is saved in the state."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _NAMED = 8
 
 
 def list_edited_settings(recorded: Mapping[str, Any], raw: Mapping[str, Any]) -> list[str]:
-    """List the paths that differ, apart from those that say which nodes there are."""
+    """List the paths at which the spec `raw` differs from `recorded`, except for pool counts and added or removed hosts."""
     if not recorded or recorded == raw:
         return []
     paths = _list_differences(from_document(recorded).raw, raw, "")  # loading adds the defaults of this version
@@ -19,25 +19,25 @@ def list_edited_settings(recorded: Mapping[str, Any], raw: Mapping[str, Any]) ->
 
 
 def list_node_edits(recorded: Mapping[str, Any], raw: Mapping[str, Any]) -> list[str]:
-    """List the edited settings without those of addons, and those that only permit a command."""
+    """List the edited settings that affect nodes, which excludes addon settings and settings that only permit a command."""
     paths = list_edited_settings(recorded, raw)
     others = ("spec.addons", "spec.isolateApplications", "spec.protect", "spec.state", "spec.selfHeal")
     return [path for path in paths if not path.startswith(others)]
 
 
 def describe_edits(paths: Sequence[str]) -> str:
-    """Return the warning of a command that applies these edits beside its own work."""
+    """Return the warning for a command that applies these spec edits in addition to its own work."""
     return f"these edits of the spec are applied too: {', '.join(paths)}"
 
 
 def name_edits(paths: Sequence[str]) -> str:
-    """Name the first of these fields, and count the others."""
+    """Format the first few paths as a comma-separated list, followed by the number of remaining paths."""
     more = f" and {len(paths) - _NAMED} more" if len(paths) > _NAMED else ""
     return ", ".join(path.removeprefix("spec.") for path in paths[:_NAMED]) + more
 
 
 def flatten_values(value: object, path: str, digest: Callable[[object], str]) -> Iterator[tuple[str, str]]:
-    """Yield each path with the digest of its value. An item without a name has its digest as one, so its place is no edit."""
+    """Yield each path with the digest of its value. An unnamed list item is keyed by its digest, so moving it is no edit."""
     items = _index(value)
     if items is None and isinstance(value, list):
         items = {f"[#{digest(item)}]": True for item in value}
@@ -61,7 +61,7 @@ def _list_differences(before: object, now: object, path: str) -> Iterator[str]:
 
 
 def _index(value: object) -> dict[str, object] | None:
-    """Map the parts of a path to the items of a mapping, or of a list of named entries."""
+    """Map path segments (`.key` or `[name]`) to the items of a mapping, or of a list of named entries."""
     if isinstance(value, Mapping):
         return {f".{key}": item for key, item in value.items()}
     if isinstance(value, list) and all(isinstance(item, Mapping) and "name" in item for item in value):

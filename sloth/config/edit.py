@@ -50,7 +50,7 @@ def _refuse_edit(file: str, why: str, hint: str) -> ConfigError:
 
 
 def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str, str]] = ()) -> Edit:
-    """Set these counts of pools, and remove hosts (pool, host name) from their lists. Writes nothing.
+    """Prepare an edit that sets the pools' `counts` and removes `hosts`, given as (pool, host name). Writes nothing.
 
     Raises UsageError for a spec from standard input, ConfigError if the result would be invalid or the format is not supported.
     """
@@ -116,7 +116,7 @@ def _find_pool(document: Edited, name: str) -> Place:
 
 
 def _fewer_hosts(loaded: Loaded, hosts: Collection[tuple[str, str]]) -> dict[str, int]:
-    """New counts of pools that have both `count` and `hosts`."""
+    """Return the counts that remain after removing `hosts`, for pools that set both `count` and `hosts`."""
     return {
         pool.name: pool.count - sum(name == pool.name for name, _ in hosts)
         for index, pool in enumerate(loaded.spec.pools)

@@ -18,7 +18,7 @@ _ADDONS = ("spec", "addons")
 
 
 def enable_addons(loaded: Loaded, names: Sequence[str], values: Values, removals: Sequence[tuple[str, ...]] = ()) -> Edit:
-    """Add these addons, or switch them on again, with these values and without the removed ones.
+    """Prepare an edit that adds or re-enables these addons, sets `values`, and deletes the values in `removals`.
 
     Writes nothing. Raises ConfigError, UsageError.
     """
@@ -80,7 +80,10 @@ def _drop_value(document: Edited, name: str, path: Sequence[str]) -> None:
 
 
 def disable_addon(loaded: Loaded, name: str, *, is_default: bool) -> Edit:
-    """Take an addon out. A default, or one with settings, gets `enabled: false`. Raises ConfigError, UsageError."""
+    """Prepare an edit that removes an addon. A default addon, or an addon with settings, gets `enabled: false` instead.
+
+    Raises ConfigError, UsageError.
+    """
 
     def change(document: Edited) -> None:
         at = _find_entry(document, name)
@@ -110,7 +113,7 @@ def _append_entry(document: Edited, entry: object) -> None:
 
 
 def _change_as_map(document: Edited, change: Callable[[Edited], None]) -> None:
-    """Start a map, which is merged into the main spec's list. A list would replace it."""
+    """Create `spec.addons` as a map and apply `change`. A map is merged into the main spec's list, but a list replaces it."""
     put_value(document, _ADDONS, {})
     change(document)
 

@@ -14,7 +14,11 @@ from sloth.files.yaml_edit import Edited
 
 
 def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str, bytes] | None = None) -> Edit:
-    """A key is a path below `spec`, with items of lists by name: `pools.work.count`. Writes nothing. Raises ConfigError."""
+    """Return an edit that sets `values` in the spec's files.
+
+    Each key is a path below `spec` that addresses list items by name, such as `pools.work.count`. Writes nothing. Raises
+    ConfigError.
+    """
     before = dict(contents) if contents else {name: file_bytes(name) for name in loaded.files}
     texts: dict[str, bytes] = {}
     notes = []
@@ -36,7 +40,7 @@ def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str
 
 
 def _find(tree: Any, steps: Sequence[str]) -> tuple[Path, Any]:
-    """The part of the path that exists, with indices for names, and the value at the whole path, or None."""
+    """Return the existing part of the path, with item names replaced by indices, and the value at the full path, or None."""
     path: Path = ()
     for step in steps:
         if isinstance(tree, (list, tuple)):

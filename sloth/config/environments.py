@@ -66,7 +66,10 @@ def _get_name(tree: Tree) -> str:
 
 @dataclass(frozen=True)
 class _Separator:
-    """Works on a spec that has not been checked yet, so any value may have the wrong type."""
+    """Rewrites the secret references that an environment inherits.
+
+    The spec is unchecked, so any value may have the wrong type.
+    """
 
     trees: Mapping[Path, Tree]
     label: str

@@ -1,4 +1,4 @@
-"""Converts the findings of the JSON Schema validator to messages with place, value, rule and suggestion."""
+"""Converts the errors of the JSON Schema validator to messages with the file position, value, rule and a suggestion."""
 
 from __future__ import annotations
 
@@ -56,7 +56,10 @@ Explanation: TypeAlias = Callable[[Fault, Places], Iterator[Finding]]
 
 
 def explain_all(faults: Iterable[Fault], places: Places) -> list[Finding]:
-    """All findings except those that follow from others: a misspelt key is not also missing under its right name."""
+    """Return the findings for all validator errors, except follow-up errors.
+
+    For example, a misspelt key is not also reported as missing under its correct name.
+    """
     faults = list(faults)
     mistyped = {fault.path for fault in faults if fault.keyword == "type"}
     telling = [fault for fault in faults if fault.keyword == "type" or fault.in_names or fault.path not in mistyped]
@@ -66,7 +69,7 @@ def explain_all(faults: Iterable[Fault], places: Places) -> list[Finding]:
 
 
 def explain(fault: Fault, places: Places) -> Iterator[Finding]:
-    """The finding (or findings, one per key) for a fault."""
+    """Yield the findings for one validator error. An error about several keys yields one finding per key."""
     if fault.in_names:
         yield from _bad_name(fault, places)
     elif fault.schema.get("x-secret") or _wants_secret(fault):
@@ -214,7 +217,7 @@ def _kind_of(value: Any) -> str:
 
 
 def _quote_hint(written: str, fault: Fault) -> str:
-    """Hint for unquoted `yes`, `on`, `1.30` or `12` in place of text."""
+    """Return a hint to add quotes if a text field has an unquoted `yes`, `on`, `1.30` or `12`; otherwise ""."""
     if not written or "string" not in fault.limit or not re.search(fault.schema.get("pattern", ""), written):
         return ""
     return f'YAML does not read {written} as text; write "{written}" in quotes'

@@ -1,4 +1,4 @@
-"""Tells a spec from a saved plan, and from the files of other tools, by content. It may be damaged, so it is not parsed."""
+"""Detects whether a file is a spec, a saved plan or another tool's file. The file may be damaged, so it is not parsed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SIGNS: dict[FileKind, str] = {  # the first match counts
 
 
 def find_file_kind(path: Path) -> FileKind:
-    """Return what a file holds; "" if that is unknown. A pipe can be read only once, and stays unread."""
+    """Return the kind of a file's content, or "" if unknown. A pipe is left unread, because it can be read only once."""
     if not os.path.isfile(path):
         return ""
     try:
@@ -43,7 +43,10 @@ def _classify(content: bytes) -> FileKind:
 
 
 def advise_other_path(path: Path) -> str:
-    """Return the hint for a spec that is not at this path. A merely similar name may be another cluster's, and is not offered."""
+    """Return the hint for a spec file that was not found.
+
+    Files with merely similar names are not suggested, because they may belong to another cluster.
+    """
     if re.match(r"https?:/", str(path)):
         return "download the file and read it, because a spec can run commands; then pass its path"
     expanded = Path(os.path.expanduser(path))  # shells keep the ~ of --file=~/a.yaml
@@ -54,7 +57,7 @@ def advise_other_path(path: Path) -> str:
 
 
 def refuse_other_kind(content: bytes, name: str) -> None:
-    """Raise one ConfigError for a file that is no spec at all, in place of one for each of its fields."""
+    """Raise a single ConfigError if the file is not a spec at all, instead of one error for each field."""
     file = shlex.quote(name)
     answers = {
         "plan": ("a saved plan", f"apply it with `sloth up {file}`"),

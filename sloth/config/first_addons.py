@@ -1,4 +1,4 @@
-"""The addons of a first spec at a cloud: its load balancers and volumes, and an ingress controller behind them."""
+"""Adds the addons for load balancers, volumes and an ingress controller to a newly generated spec for a cloud."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def list_addon_credentials(cloud: Cloud) -> list[Credential]:
 
 
 def find_addon_values(cloud: Cloud, environment: Mapping[str, str]) -> dict[str, Any]:
-    """Return references for the addons' secrets, and the ids that the shell has; "" for those that it lacks."""
+    """Return the addons' values: references for secrets, and IDs from `environment`. A missing ID is ""."""
     values: dict[str, Any] = {"pool": _ROLE_POOL} if _ROLE_POLICIES in cloud.kubernetes else {}
     for credential in list_addon_credentials(cloud):
         # The operator's own key can delete machines, and whoever controls the cluster could read it there.
@@ -50,7 +50,7 @@ def find_addon_values(cloud: Cloud, environment: Mapping[str, str]) -> dict[str,
 
 
 def with_cloud_addons(text: str, cloud: Cloud, values: Mapping[str, Any]) -> str:
-    """Add the addons, and what they need, to the template `first`. They are comments if an id is missing."""
+    """Add the cloud's addons and their settings to the template `first`. The addons are commented out if an ID is missing."""
     document = Edited(text)
     kubernetes = document.get("spec")["kubernetes"]
     addons = [*list_cloud_addons(cloud), addon(_INGRESS_ADDON)]

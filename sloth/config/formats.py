@@ -22,7 +22,7 @@ _HOST_KEY = re.compile(
 
 
 def is_address(text: str) -> bool:
-    """Whether it is an unambiguous IPv4 or IPv6 address, without padded or missing parts."""
+    """Return whether `text` is an unambiguous IPv4 or IPv6 address, without padded or missing parts."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
@@ -31,7 +31,7 @@ def is_address(text: str) -> bool:
 
 
 def _is_one(text: str) -> bool:
-    """Whether it is an address of a single host: 0.0.0.0 would be this machine itself."""
+    """Return whether `text` is the address of a single host. 0.0.0.0 is not, because it would mean the local machine."""
     if not is_address(text):
         return False
     found = ipaddress.ip_address(text)
@@ -39,7 +39,7 @@ def _is_one(text: str) -> bool:
 
 
 def is_name(text: str) -> bool:
-    """Whether it is a DNS name that resolvers do not treat as an address."""
+    """Return whether `text` is a DNS name that resolvers do not treat as an IP address."""
     return bool(_NAME.match(text)) and not _NUMERIC.match(text)
 
 
@@ -50,7 +50,7 @@ def host_key(text: str) -> str:
 
 
 def is_proxy_exception(text: str) -> bool:
-    """Whether it is a name, a domain (`.example.com`, `*.example.com`), an address or a network."""
+    """Return whether `text` is a host name, a domain (`.example.com`, `*.example.com`), an IP address or a network."""
     address, slash, length = text.partition("/")
     if slash:
         return is_address(address) and length in map(str, range(129 if ":" in address else 33))
@@ -58,13 +58,13 @@ def is_proxy_exception(text: str) -> bool:
 
 
 def is_dns_server(text: str) -> bool:
-    """Whether it is an IP address, `IPV4:PORT` or `[IPV6]:PORT`."""
+    """Return whether `text` is an IP address, `IPV4:PORT` or `[IPV6]:PORT`."""
     match = re.fullmatch(r"(?:\[(.*:.*)\]|([0-9.]+)):([0-9]{1,5})", text)
     return is_address(match[1] or match[2]) and 0 < int(match[3]) < 65536 if match else is_address(text)
 
 
 def is_day(text: str) -> bool:
-    """Whether it is a day of the calendar, written as `2027-03-31`."""
+    """Return whether `text` is a valid date in the form `2027-03-31`."""
     try:
         return date.fromisoformat(text).isoformat() == text
     except ValueError:
@@ -79,7 +79,10 @@ def _is_command(text: str) -> bool:
 
 
 def certificates(text: str) -> str:
-    """Only the PEM certificates of a text, so that a key in the same file goes nowhere; "" if there is none or one is damaged."""
+    """Return only the PEM certificates in `text`, so that a private key in the same file is never passed on.
+
+    Returns "" if there is no certificate or a certificate is damaged.
+    """
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding
 

@@ -1,4 +1,4 @@
-"""Makes `hostPath` of a pool's `mounts` absolute, so that the recorded spec means the same folder from anywhere."""
+"""Makes `hostPath` in a pool's `mounts` absolute, so that the recorded spec does not depend on the working directory."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from sloth.config.tree import Path, Tree
 
 
 def with_absolute_host_paths(tree: Tree, folder: str, path: Path = ()) -> Tree:
-    """The tree with `~` expanded and relative paths joined to `folder`. Values of other forms are left to the schema."""
+    """Return the tree with each `hostPath` made absolute. `~` is expanded, and relative paths are joined to `folder`.
+
+    Invalid values are left for the schema check.
+    """
     value = tree.value
     match path, value:
         case ("spec", "pools", int(), "mounts", int(), "hostPath"), str() if value and value.isprintable():

@@ -1,4 +1,4 @@
-"""Loads a cluster spec: reads the files, merges overlays, checks and completes.
+"""Loads a cluster spec: reads the files, merges the overlays, validates the result and fills in defaults.
 
 This is the public module of `sloth.config`. PyYAML and jsonschema are imported on first use.
 """
@@ -34,7 +34,7 @@ _RECORD = "the cluster's state"
 
 @dataclass(frozen=True, kw_only=True)
 class Loaded:
-    """A valid spec with the origin of each value. It is `kept` for loading an edited copy."""
+    """A valid spec with the origin of each value. Pass this object as `kept` to `load` when loading an edited copy."""
 
     spec: ClusterSpec
     raw: Mapping[str, Any]  # the file's own names and nesting, overlays applied, defaults filled in
@@ -51,7 +51,10 @@ class Loaded:
         return ("spec", "kubernetes", "version") in self.defaulted
 
     def is_written(self, path: Path) -> bool:
-        """Whether the user is known to have written a value. A record has the defaults too, and does not tell them apart."""
+        """Return whether the user is known to have written the value at `path`.
+
+        Always False for a spec from the state, which does not distinguish defaults from written values.
+        """
         return path in self.origins and self.origins[path].file != _RECORD
 
     def is_shared(self, file: str) -> bool:
@@ -132,7 +135,10 @@ def _advise_map(error: ConfigError, example: str) -> None:
 
 
 def _with_secret_files(loaded: Loaded, merged: Tree, folder: FilePath, reload: Callable[[Tree], Loaded]) -> Loaded:
-    """Only `spec` gets their places: `raw` is recorded and compared, and must be the same from every folder."""
+    """Resolve relative secret files against `folder`.
+
+    Only `spec` changes: `raw` is recorded and compared, so `raw` must not depend on the working directory.
+    """
     from sloth.config.secret_files import with_secret_files
 
     if folder.samefile(os.curdir):
@@ -149,7 +155,7 @@ def file_names(paths: Sequence[FilePath | str], env: str | None) -> list[str]:
 
 
 def from_document(document: Mapping[str, Any], folder: FilePath | None = None) -> Loaded:
-    """The spec of a recorded document (`Loaded.raw`). Raises ConfigError if it is no longer valid.
+    """Load the spec from a recorded document (`Loaded.raw`). Raises ConfigError if the document is no longer valid.
 
     It was valid when it was recorded, so newer rules are not applied: they must not block access to a running cluster.
     `folder` = that of its file on this machine, where the relative files of secrets are.
@@ -203,7 +209,7 @@ def _overlay(paths: Sequence[FilePath | str], env: str) -> str:
 
 @lru_cache(maxsize=1)
 def _read_once(stream: BinaryIO, limit: int) -> bytes:
-    """Keep standard input for a command that starts again after it has caught up."""
+    """Read standard input and cache the content, because a command may start again after catching up."""
     return stream.read(limit)
 
 

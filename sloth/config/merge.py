@@ -62,7 +62,7 @@ def _merge_addons(base: Tree | None, over: Tree) -> Tree:
 
 
 def describe_replaced_addons(trees: Sequence[Tree]) -> str:
-    """Show the map for an overlay whose list names an entry of the first file again; "" if there is none."""
+    """Return an example of the map syntax if an overlay's addon list repeats an addon of the first file; otherwise ""."""
     base, *overlays = (_list_addon_names(tree) for tree in trees)
     name = next((name for names in overlays for name in names if name and name in base), None)
     return f"`addons: {{{name}: {{values: {{KEY: VALUE}}}}}}`" if name else ""
@@ -94,7 +94,7 @@ def _name(tree: Tree) -> object:
 
 
 def without_nulls(tree: Tree) -> Tree:
-    """The tree without keys whose value is `null`, except where `null` is for others: in patches and in values of charts."""
+    """Return the tree without keys whose value is `null`. Patches and chart values keep `null`, which other tools interpret."""
     if isinstance(tree.value, dict):
         theirs = {"patch", "values", "chart"} if SOURCES.intersection(tree.value) else {"patch"}
         kept = {

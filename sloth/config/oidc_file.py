@@ -1,4 +1,4 @@
-"""The fields of `spec.access.oidc` in a file of their own, for `sloth ui --oidc`."""
+"""Loads the fields of `spec.access.oidc` from a separate file, for `sloth ui --oidc`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from sloth.model.spec import OidcSpec
 
 
 def load_oidc(path: Path) -> OidcSpec | None:
-    """The file is checked as a part of a spec, so that it gets the same rules and messages. Raises ConfigError."""
+    """Load the OIDC settings from a file. The file is validated as part of a spec, so that the same rules and messages apply.
+
+    Raises ConfigError.
+    """
     tree = read(file_bytes(str(path)), str(path), strict=True)
     if tree.value is None:  # merging would drop the field, and nobody could log in
         tree = replace(tree, value={})
@@ -30,7 +33,7 @@ def load_oidc(path: Path) -> OidcSpec | None:
 
 
 def locate_files(oidc: OidcSpec, folder: Path, warn: Callable[[str], None]) -> OidcSpec:
-    """Return it with its relative files in the folder in which they were named."""
+    """Return `oidc` with the relative paths of its client secret and CA resolved against `folder`."""
 
     def locate(reference: Reference | None) -> Reference | None:
         if reference is None or isinstance(reference.source, str):

@@ -1,4 +1,4 @@
-"""Problems of a spec, and how several become one error."""
+"""Represents the problems found in a spec, formats their values and hints, and combines several problems into one error."""
 
 from __future__ import annotations
 
@@ -41,26 +41,26 @@ def format_value(value: Any) -> str:
 
 
 def nearest(word: str, known: Iterable[Any]) -> str:
-    """The most similar known word, or ""."""
+    """Return the word in `known` that is most similar to `word`, or "" if no word is similar."""
     words = {str(item).lower(): str(item) for item in known}
     found = difflib.get_close_matches(word.lower()[:80], list(words), n=1, cutoff=0.6)
     return words[found[0]] if found else ""
 
 
 def one_of(known: Sequence[Any]) -> str:
-    """`a, b or c`."""
+    """Format the choices as `a, b or c`."""
     words = [f"`{item}`" for item in known]
     return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} or {words[-1]}" if words else "nothing"
 
 
 def advice(word: str, known: Sequence[Any]) -> str:
-    """`did you mean …?` with a similar word, otherwise the list of known ones."""
+    """Return a hint that suggests the known word most similar to `word`, or lists all known words if none is similar."""
     meant = nearest(word, known)
     return f"did you mean `{meant}`?" if meant else f"use {one_of(known)}"
 
 
 def combine(problems: Sequence[ConfigError], files: Sequence[str]) -> ConfigError:
-    """A single problem as itself; several as one error that carries them in the order of files and lines."""
+    """Combine the problems into one error that lists them in file and line order. A single problem is returned unchanged."""
     if len(problems) == 1:
         return problems[0]
     named = ", ".join(files)
@@ -75,7 +75,7 @@ def combine(problems: Sequence[ConfigError], files: Sequence[str]) -> ConfigErro
 
 
 def in_order(findings: Iterable[Finding], files: Sequence[str]) -> list[ConfigError]:
-    """Problems in the order of their places, without duplicates."""
+    """Return the problems sorted by file, line and column, without duplicates."""
     rank = {name: number for number, name in enumerate(files)}
     ordered = sorted(findings, key=lambda found: (rank.get(found.mark.file, 99), found.mark.line, found.mark.column))
     unique = {(found.problem.code, found.problem.where, found.problem.summary): found.problem for found in ordered}

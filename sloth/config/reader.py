@@ -1,4 +1,4 @@
-"""Parses a spec file to a tree with marks, and refuses YAML features that a spec does not need.
+"""Parses a spec file into a tree with file positions, and refuses YAML features that a spec does not need.
 
 Refused are several documents, duplicate keys, merge keys, custom tags, alias bombs, and numbers that YAML 1.1 and 1.2 read
 differently, each with a ConfigError at its place.
@@ -268,7 +268,7 @@ def _refuse_bare_key(key: yaml.Node, value: yaml.Node, mark: Mark) -> None:
 
 
 def _is_plain(node: yaml.Node) -> bool:
-    """Whether it is a scalar without quotes."""
+    """Return whether `node` is a scalar without quotes."""
     return isinstance(node, yaml.ScalarNode) and not node.style
 
 

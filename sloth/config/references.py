@@ -23,7 +23,7 @@ _PORTS = {"http": "80", "https": "443"}
 
 
 def read_proxy_url(source: str | Mapping[str, Any]) -> Secret:
-    """The address in a form that containerd and apt read alike: with a port, and percent-encoded. Raises CredentialsError."""
+    """Return the proxy URL percent-encoded and with a port, so that containerd and apt read it alike. Raises CredentialsError."""
     found = _PROXY.fullmatch(_text(source).strip())
     if not found or not 0 < int(found[4] or 1) < 1 << 16:
         raise CredentialsError(
@@ -53,7 +53,7 @@ def read_webhook_url(source: Mapping[str, Any]) -> Secret:
 
 
 def read_certificates(source: str | Mapping[str, Any], field: str = "spec.network.certificateAuthorities") -> Secret:
-    """The PEM certificates of one entry. Raises CredentialsError."""
+    """Return the PEM certificates that `source` contains or refers to. Raises CredentialsError."""
     if found := certificates(_text(source)):
         return Secret(found, known=False)
     raise CredentialsError(

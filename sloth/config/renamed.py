@@ -1,4 +1,4 @@
-"""Renamed and removed spec fields. One entry gives the warning, the refusal and the rewrite by `sloth config migrate`."""
+"""Lists renamed and removed spec fields. Each entry drives the warning, the error and `sloth config migrate`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ RENAMES: tuple[Rename, ...] = ()
 
 @dataclass(frozen=True)
 class Use:
-    """A former name in a file."""
+    """An occurrence of a renamed or removed field in a spec file."""
 
     rename: Rename
     mark: Mark
@@ -51,7 +51,7 @@ class Use:
 
 
 def apply_renames(tree: Tree) -> tuple[Tree, list[Use]]:
-    """The tree with today's names, and the former names that it had. Raises ConfigError if a map has both."""
+    """Return the tree with the current field names, and the uses of old names. Raises ConfigError if a map has both names."""
     uses: list[Use] = []
     for rename in RENAMES:
         tree = _renamed(tree, rename.parent.split("."), rename, uses)

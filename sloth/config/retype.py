@@ -1,4 +1,4 @@
-"""Converts between a spec's file and the text for an editor, which knows neither encodings nor line endings."""
+"""Converts between a spec file's bytes and the plain text for an editor, which ignores encodings and line endings."""
 
 from __future__ import annotations
 

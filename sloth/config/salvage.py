@@ -34,7 +34,7 @@ def salvage(document: Schema, given: Any, faults: Iterable[Fault]) -> dict[str, 
 
 
 def rests_on(path: Path, wrong: Iterable[Path]) -> bool:
-    """Whether a path is invalid, or below or above an invalid one."""
+    """Return whether `path` is one of the invalid paths in `wrong`, or an ancestor or descendant of such a path."""
     return any(path[: len(other)] == other or other[: len(path)] == path for other in wrong)
 
 

@@ -1,4 +1,4 @@
-"""Finds the relative files of secret references next to the spec. Those of addons are found when they are read."""
+"""Resolves the relative files of secret references against the spec's directory. Addons' files are resolved when read."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.contracts.secret_ref import next_to_spec
 
 
 def with_secret_files(tree: Tree, folder: FilePath, warn: Callable[[str], None], path: Path = ()) -> Tree:
-    """The tree with the places of those files as seen from the current folder."""
+    """Return the tree with each relative secret file in `folder` rewritten to a path that works from the working directory."""
     if isinstance(tree.value, list):
         return replace(tree, value=[with_secret_files(child, folder, warn, (*path, index)) for index, child in tree.children()])
     if isinstance(tree.value, str) and _is_local_path(path, tree.value):
@@ -37,7 +37,7 @@ def _is_local_path(path: Path, value: str) -> bool:
 
 
 def takes_reference(path: Path) -> bool:
-    """Whether this field of a spec may be a reference. Those of addons are not covered."""
+    """Return whether the spec field at `path` may hold a secret reference. Fields of addons are not covered."""
     match path:
         case ("spec", "kubernetes", "config", _) | ("spec", "pools", int(), "hosts", int(), "sudoPassword"):
             return True

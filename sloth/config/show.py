@@ -1,4 +1,4 @@
-"""Prints the effective spec as YAML with marked defaults, and with overlays the origin of each value."""
+"""Renders the effective spec as YAML. Comments mark the defaults and, if there are overlays, the origin of each value."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _COLUMN = 40  # where comments begin
 
 
 def effective(loaded: Loaded) -> str:
-    """The spec with all defaults. Loading it gives the same spec."""
+    """Return the spec as YAML with all defaults filled in. Loading this text gives the same spec."""
     return "".join(f"{line}\n" for line in _lines(loaded, loaded.raw, (), 0))
 
 

@@ -1,4 +1,4 @@
-"""The specs that `sloth init` prints: files of templates/specs with a name of the user's."""
+"""Renders the specs that `sloth init` prints, from the files in templates/specs and the user's cluster name."""
 
 from __future__ import annotations
 
@@ -41,12 +41,12 @@ class Answers:
 
 
 def describe_provider(provider: object) -> str:
-    """A few words for a list of choices: the start of its docstring."""
+    """Return a short description of a provider for a list of choices, taken from the start of the provider's docstring."""
     return re.split("[.:,]| with ", type(provider).__doc__ or "")[0]
 
 
 def answered_spec(name: str, answers: Answers) -> str:
-    """The template `first` with these answers. Raises ConfigError for an invalid name."""
+    """Return the template `first`, filled in with the user's answers. Raises ConfigError for an invalid name."""
     control, start, work = first_spec(name).partition("    - name: work\n")
     text = control.replace("count: 1", f"count: {answers.control}")
     if answers.workers:
@@ -92,7 +92,10 @@ def with_backup_location(text: str, location: str) -> str:
 
 
 def with_free_ranges(text: str, taken: Sequence[str]) -> str:
-    """The spec with other ranges than the defaults if these are `taken`, so that it can be linked to those clusters."""
+    """Return the spec with unused pod and Service networks if the defaults overlap `taken`.
+
+    This lets the new cluster be linked to the clusters that use those networks.
+    """
     own, networks = NetworkSpec(), [IPv4Network(each) for each in taken]
     if not any(IPv4Network(wanted).overlaps(each) for wanted in (own.pods, own.services) for each in networks):
         return text
@@ -104,7 +107,7 @@ def with_free_ranges(text: str, taken: Sequence[str]) -> str:
 
 
 def templates() -> dict[str, str]:
-    """Name -> first sentence of the specs that `sloth init --template` prints."""
+    """Map the name of each template of `sloth init --template` to the first sentence of its description."""
     folder = files("sloth.templates").joinpath("specs")
     specs = [item for item in folder.iterdir() if item.name.endswith(".yaml")]  # `sloth up` puts lock files beside them
     texts = {Path(item.name).stem: item.read_text("utf-8") for item in specs}
@@ -112,13 +115,16 @@ def templates() -> dict[str, str]:
 
 
 def _sentence(text: str) -> str:
-    """The first one of the comment at the top."""
+    """Return the first sentence of the comment at the top of a template."""
     comment = " ".join(line.removeprefix("# ") for line in text.splitlines() if line.startswith("# "))
     return comment.split(". ")[0].rstrip(".")
 
 
 def first_spec(name: str, template: str = "first") -> str:
-    """A commented spec, as printed by `sloth init`. Raises ConfigError for an invalid name, UsageError for the template."""
+    """Return the commented spec that `sloth init` prints.
+
+    Raises ConfigError for an invalid name, and UsageError for an unknown template.
+    """
     if not re.fullmatch(r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?", name):
         raise ConfigError(
             "config/format",

@@ -14,17 +14,17 @@ from sloth.model.versions import numbers
 
 
 class Kept(Protocol):
-    """What the cluster of a spec has already. It is asked only if the answer matters."""
+    """Gives access to the existing settings of a spec's cluster. The methods are called only if the result matters."""
 
     @property
     def offline(self) -> bool:
-        """Whether the spec is only looked at."""
+        """Whether the spec is only inspected, and not applied."""
 
     def kept_minor(self, cluster: str, distribution: str, /) -> str:
-        """Return the minor for a spec that names none; "" for the default."""
+        """Return the Kubernetes minor version for a spec that sets no version, or "" to use the default."""
 
     def applied_document(self, cluster: str, /) -> Mapping[str, Any]:
-        """Return the spec that the cluster's machines have; empty if there are none."""
+        """Return the spec that was applied to the cluster's machines, or an empty mapping if there are no machines."""
 
     def find_backup_location(self, cluster: str, /) -> str:
         """Return `spec.backup.to` of the stored spec, also for a deleted cluster, whose backups can still be restored."""
@@ -34,7 +34,7 @@ class Kept(Protocol):
 
 
 def tolerance(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], kept: Kept | None) -> str:
-    """Return why a finding does not refuse the spec; "" if it does."""
+    """Return the reason why a finding is only a warning, or "" if the finding makes the spec invalid."""
     if finding.problem.code == "config/unknown-key" and "kubelet" in finding.path and _is_newer_kubelet(spec):
         return f"it is passed on, because this sloth does not know the kubelet of {spec.kubernetes.version}"
     if kept is None:
@@ -56,7 +56,7 @@ def tolerance(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], 
 
 
 def _tolerate_retirement(spec: ClusterSpec, applied: Mapping[str, Any]) -> str:
-    """Accept an even number of control-plane nodes where one has left a running cluster, and its spare has yet to come."""
+    """Accept an even number of control-plane nodes if a node has left a running cluster and has not been replaced yet."""
     wanted = sum(pool.count for pool in spec.pools if pool.role == "control-plane")
     pools = [pool for pool in applied.get("spec", {}).get("pools", ()) if pool.get("role") == "control-plane"]
     running = sum(len(pool.get("hosts", ())) or pool.get("count", 1) for pool in pools)
@@ -68,7 +68,7 @@ def _tolerate_retirement(spec: ClusterSpec, applied: Mapping[str, Any]) -> str:
 
 
 def _list_kubelets(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Map each pool to its own settings of the kubelet, and "" to those of the cluster."""
+    """Map each pool's name to the pool's kubelet settings, and "" to the cluster's kubelet settings."""
     spec = document.get("spec", {})
     of_pools = {pool["name"]: pool["kubelet"] for pool in spec.get("pools", ()) if pool.get("kubelet")}
     return {"": spec.get("kubernetes", {}).get("kubelet", {}).get("config") or {}, **of_pools}
@@ -81,7 +81,10 @@ def _is_newer_kubelet(spec: ClusterSpec) -> bool:
 
 
 def _setting_of_newer_rule(finding: Finding) -> Path:
-    """Return what a rule judges that is younger than some clusters, which must still be operated and deleted."""
+    """Return the path of the setting behind a finding whose rule is newer than some clusters, or () for other rules.
+
+    Such older clusters must still be operated and deleted.
+    """
     if finding.problem.code in ("config/unsupported-image", "config/bypassed-ranges"):
         return finding.path
     if finding.problem.code == "kubernetes/health-flag":
@@ -92,7 +95,7 @@ def _setting_of_newer_rule(finding: Finding) -> Path:
 
 
 def _is_same(wanted: Any, applied: Any, path: Path) -> bool:
-    """Compare two documents at a path of the first. Pools and addons are matched by name."""
+    """Return whether two documents have the same value at `path`, a path in `wanted`. Pools and addons are matched by name."""
     for key in path:
         if not wanted or not applied:
             return False

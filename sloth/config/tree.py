@@ -52,7 +52,7 @@ class Tree:
 
 
 def build_tree(data: Any, mark: Mark) -> Tree:
-    """A tree of data that was not in a file: everything is at `mark`."""
+    """Build a tree from data that did not come from a file. Every value gets the position `mark`."""
     if isinstance(data, Mapping):
         return Tree(value={str(name): build_tree(child, mark) for name, child in data.items()}, mark=mark, key=mark)
     if isinstance(data, (list, tuple)):
@@ -67,13 +67,13 @@ class Places:
         self.trees: Mapping[Path, Tree] = dict(tree.walk())
 
     def of(self, path: Path) -> Mark:
-        """Mark of the value at `path`, or of its nearest ancestor with one."""
+        """Return the position of the value at `path`, or of the nearest ancestor that exists."""
         while path not in self.trees:
             path = path[:-1]
         return self.trees[path].mark
 
     def of_key(self, path: Path) -> Mark:
-        """Mark of the key at `path` (of the value, in lists), or of the nearest ancestor's."""
+        """Return the position of the key at `path` (of the value, for a list item), or of the nearest existing ancestor."""
         while path not in self.trees:
             path = path[:-1]
         tree = self.trees[path]
@@ -85,7 +85,7 @@ class Places:
 
 
 def show_path(path: Path) -> str:
-    """`spec.pools[0].name`, the form in messages and plugins."""
+    """Format a path as `spec.pools[0].name`, the form that messages and plugins use."""
     text = ""
     for part in path:
         if isinstance(part, int):
@@ -96,7 +96,7 @@ def show_path(path: Path) -> str:
 
 
 def as_path(text: str) -> Path:
-    """`spec.pools[0].image` as a path; () if it is invalid."""
+    """Parse text such as `spec.pools[0].image` into a path. Returns () if the text is invalid."""
     if text.split(".", maxsplit=1)[0] not in ("spec", "metadata"):
         return ()
     return tuple(int(part) if part.isdigit() else part for part in text.replace("[", ".").replace("]", "").split("."))

@@ -42,7 +42,7 @@ def _pattern(_: Any, pattern: str, value: Any, __: Any) -> Iterator[Any]:
 
 
 def _format(_: Any, name: str, value: Any, __: Any) -> Iterator[Any]:
-    """Check formats, which JSON Schema only notes. An unknown format is a mistake in the schema."""
+    """Enforce `format`, which JSON Schema treats only as an annotation. An unknown format is a mistake in the schema."""
     from jsonschema.exceptions import ValidationError
 
     if isinstance(value, str) and not FORMATS[name](value):

@@ -29,7 +29,7 @@ def read_expiry(kubeconfig: Secret) -> str:
 
 
 def expires_within(kubeconfig: Secret, days: int) -> bool:
-    """Tell whether the comment of `with_expiry` names one of the next days, or an earlier one."""
+    """Return whether the expiry date in the comment of `with_expiry` is at most `days` days away, or has passed."""
     return "" < read_expiry(kubeconfig) <= f"{datetime.now(UTC) + timedelta(days=days):%Y-%m-%d}"
 
 

@@ -62,7 +62,7 @@ class HasContainerd(Protocol):
 
 @runtime_checkable
 class ResetsContainerd(HasContainerd, Protocol):
-    """`sloth recover` can replace containerd's data if its database is damaged."""
+    """A distribution on whose nodes `sloth recover` can replace containerd's data if the database is damaged."""
 
     def containerd_log(self) -> str:
         """Return a shell command that prints the end of containerd's log."""

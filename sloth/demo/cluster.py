@@ -1,4 +1,4 @@
-"""The demo's objects, with a clock and what controllers need to read and write them."""
+"""Stores the demo's Kubernetes objects, with a clock and the helpers that controllers use to read and write objects."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _LETTERS = "bcdfghjklmnpqrstvwxz2456789"  # apimachinery, pkg/util/rand: no vowe
 
 @dataclass
 class Cluster(State):
-    """Hold `lock` to use it. Stored objects are never changed in place. `past` stops the clock, to write the history."""
+    """The demo's object store. Hold `lock` to use it. Objects are never changed in place.
+
+    `past` stops the clock, to write history.
+    """
 
     past: float | None = None
     alarm: float = math.inf  # when a controller wants to run again
@@ -42,11 +45,11 @@ class Cluster(State):
 
     @property
     def stamp(self) -> str:
-        """Now, as the API writes it."""
+        """The current time in the API's timestamp format."""
         return datetime.fromtimestamp(self.now, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
     def has_passed(self, moment: float) -> bool:
-        """If it has not, the controllers run again at that moment."""
+        """Return whether the time `moment` has passed. If not, schedule the controllers to run again at that time."""
         if moment > self.now:
             self.alarm = min(self.alarm, moment)
         return moment <= self.now
@@ -70,7 +73,7 @@ class Cluster(State):
         ]
 
     def locate(self, item: Object) -> tuple[Resource, Key]:
-        """The kind of an object, and where it is stored."""
+        """Return an object's resource type, and the key under which the object is stored."""
         resource = next(each for each in self.resources if each.kind == item["kind"] and each.api_version == item["apiVersion"])
         return resource, (resource.group, resource.plural, item["metadata"].get("namespace", ""), item["metadata"]["name"])
 
@@ -125,11 +128,11 @@ class Cluster(State):
         return {**new, "lastTransitionTime": old["lastTransitionTime"] if old.get("status") == str(holds) else self.stamp}
 
     def invent_suffix(self) -> str:
-        """As for `generateName`."""
+        """Return a random name suffix, as the API server does for `generateName`."""
         return "".join(self.chance.choices(_LETTERS, k=5))
 
     def listed(self, resource: Resource, namespace: str) -> list[Object]:
-        """Metrics are computed when they are read."""
+        """Return the objects of a resource. Metrics are computed when they are read."""
         if resource not in metrics.RESOURCES:
             return super().listed(resource, namespace)
         if resource.namespaced:
@@ -137,14 +140,17 @@ class Cluster(State):
         return metrics.measure_nodes(self.find("Node"), self.find("Pod"), self.now)
 
     def get(self, resource: Resource, namespace: str, name: str) -> Object:
-        """Raises Refused (404)."""
+        """Return one object, or its computed metrics. Raises Refused (404) if it does not exist."""
         measured = self.listed(resource, namespace) if resource in metrics.RESOURCES else []
         return next((each for each in measured if each["metadata"]["name"] == name), None) or super().get(
             resource, namespace, name
         )
 
     def delete(self, resource: Resource, namespace: str, name: str, options: Object) -> Object:
-        """A pod on a node is only marked, and its kubelet ends it (kubernetes.io, "Pod Lifecycle"). Raises Refused."""
+        """Delete an object. Raises Refused.
+
+        A pod on a node is only marked, and its kubelet ends it (kubernetes.io, "Pod Lifecycle").
+        """
         item = super().delete(resource, namespace, name, {**options, "dryRun": ["All"]})
         if options.get("dryRun"):
             return item
@@ -199,10 +205,10 @@ def digest(value: Any) -> str:
 
 
 def get_condition(item: Object, kind: str) -> Object:
-    """Empty if it has none of that type."""
+    """Return the object's status condition of type `kind`, or an empty dict if there is none."""
     return next((each for each in item.get("status", {}).get("conditions", ()) if each["type"] == kind), {})
 
 
 def read_time(stamp: str) -> float:
-    """Seconds since 1970."""
+    """Convert an API timestamp to seconds since 1970."""
     return datetime.fromisoformat(stamp).timestamp()

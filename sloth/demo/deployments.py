@@ -1,4 +1,7 @@
-"""Deployments and ReplicaSets, after kubernetes/kubernetes, pkg/controller/deployment (sync.go, rolling.go) and replicaset."""
+"""Simulates Deployments and ReplicaSets.
+
+Follows kubernetes/kubernetes, pkg/controller/deployment (sync.go, rolling.go) and replicaset.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from sloth.kube.workloads.revisions import CAUSE, HASH, NUMBER
 
 
 def sync_replica_set(cluster: Cluster, replica_set: Object) -> None:
-    """Create or delete pods; those that are not ready go first."""
+    """Create or delete pods to match the ReplicaSet's replica count. Pods that are not ready are deleted first."""
     pods = [each for each in cluster.find_children(replica_set, "Pod") if not is_terminating(each)]
     wanted = replica_set["spec"]["replicas"]
     for _ in range(len(pods), wanted):
@@ -51,7 +54,7 @@ def _count(replica_set: Object, field: str) -> int:
 
 
 def _promote(cluster: Cluster, deployment: Object, new: Object | None, old: list[Object]) -> Object:
-    """The ReplicaSet of the present template gets the highest revision; a rollback reuses an old one."""
+    """Give the highest revision to the ReplicaSet of the current template. A rollback reuses an old ReplicaSet."""
     meta, spec = deployment["metadata"], deployment["spec"]
     number = max(_get_revision(old[-1]) + 1 if old else 1, _get_revision(new) if new else 0)
     notes = {NUMBER: str(number)} | {key: value for key, value in meta.get("annotations", {}).items() if key == CAUSE}
@@ -67,7 +70,7 @@ def _promote(cluster: Cluster, deployment: Object, new: Object | None, old: list
 
 
 def _resolve_limits(spec: Object) -> tuple[int, int]:
-    """How many pods may be extra, and how many unavailable."""
+    """Return how many extra pods and how many unavailable pods a rollout may have."""
 
     def resolve(field: str, rounding: Callable[[float], int]) -> int:
         value = spec["strategy"].get("rollingUpdate", {}).get(field, "25%")
@@ -127,7 +130,7 @@ def _publish(cluster: Cluster, deployment: Object, name: str, new: Object, old: 
 
 
 def _judge_progress(cluster: Cluster, deployment: Object, name: str, status: Object) -> Object:
-    """As in progress.go: a finished rollout stays finished when a pod fails later."""
+    """Return the `Progressing` condition. As in progress.go, a finished rollout stays finished when a pod fails later."""
     spec, before = deployment["spec"], get_condition(deployment, "Progressing")
     same = f'"{name}"' in before.get("message", "")
     moved = not same or any(status[key] > deployment["status"].get(key, 0) for key in ("updatedReplicas", "readyReplicas"))

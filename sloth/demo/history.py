@@ -1,4 +1,4 @@
-"""Four weeks of history as the demo's nodes would keep it: a disk that fills, a leak, and a busy hour."""
+"""Generates four weeks of resource usage for the demo's nodes, with a filling disk, a memory leak and a busy hour."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _LEAKING, _LEAK = "checkout", 6 * _MIB  # a day
 
 
 def render_history(pods: list[Object], now: float) -> dict[str, str]:
-    """What `read-history.sh` prints, by node."""
+    """Return the simulated output of `read-history.sh` for each node."""
     texts = {}
     for machine in MACHINES:
         own = [each for each in pods if each["spec"].get("nodeName") == machine.name]
@@ -39,7 +39,7 @@ def render_history(pods: list[Object], now: float) -> dict[str, str]:
 
 
 def render_samples(file: str, ages: range, namespace: str, pods: list[Object], claims: list[Object]) -> dict[str, str]:
-    """Return what `read-samples.sh` prints, by node. The present pods stand in for those before them."""
+    """Return the simulated output of `read-samples.sh` for each node. The current pods also stand in for earlier pods."""
     texts, now = {}, int(time.time())
     for machine in MACHINES:
         own = [pod for pod in pods if pod["spec"].get("nodeName") == machine.name]
@@ -81,7 +81,7 @@ def _render_volume(claim: Object, age: int) -> str:
 
 
 def measure_disk(machine: Machine) -> int:
-    """Return the MiB that are in use now."""
+    """Return the machine's current disk usage in MiB."""
     return {"worker-1": 50_000, "worker-2": 69_500}.get(machine.name, 16_000 + 4_000 * MACHINES.index(machine))
 
 

@@ -1,4 +1,4 @@
-"""Jobs and CronJobs (kubernetes.io, "Jobs" and "CronJob"). Of a schedule only `*/N * * * *` is understood."""
+"""Simulates Jobs and CronJobs (kubernetes.io, "Jobs" and "CronJob"). Only schedules like `*/N * * * *` are supported."""
 
 from __future__ import annotations
 

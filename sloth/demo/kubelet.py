@@ -1,4 +1,4 @@
-"""The life of a pod on its node (kubernetes.io, "Pod Lifecycle" and "Images"). Its containers move in step.
+"""Simulates the lifecycle of a pod (kubernetes.io, "Pod Lifecycle" and "Images"). A pod's containers change state together.
 
 Reasons and messages are those of kubernetes/kubernetes, pkg/kubelet/events and pkg/kubelet/images.
 """
@@ -18,7 +18,7 @@ _JOB_SECONDS, _LONGEST_BACKOFF = 4, 300
 
 
 def run_pod(cluster: Cluster, pod: Object) -> None:
-    """Take the pod's next step, if its time has come."""
+    """Move the pod to its next lifecycle state, if that change is due."""
     uid = pod["metadata"]["uid"]
     if not pod["spec"].get("nodeName"):
         return
@@ -53,7 +53,7 @@ def _stop(cluster: Cluster, pod: Object) -> None:
 
 
 def _advance(cluster: Cluster, pod: Object) -> float:
-    """Return the seconds until the step after this one; 0 if there is none."""
+    """Move the pod to its next state. Return the seconds until the following change, or 0 if no change follows."""
     statuses = pod["status"].get("containerStatuses")
     if not statuses:
         _publish(cluster, pod, "Pending", {"waiting": {"reason": "ContainerCreating"}})

@@ -1,4 +1,4 @@
-"""The demo below Kubernetes: what its machines would say over SSH, judged by the real rules."""
+"""Simulates the facts that the demo's machines would report over SSH, and applies the real health rules to the facts."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _RELAYED, _RELAY = ("worker-1", "worker-2"), "control-1"
 
 
 def probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
-    """The JSON of a `Probe`: disks are filling up, and at first the certificates expire soon."""
+    """Return a simulated `Probe` as JSON. The disks are filling up, and the initial certificates expire soon."""
     leases = [
         Lease(
             name=each.name,
@@ -107,7 +107,7 @@ def _count_ready(item: Object) -> int:
 
 
 def _observe_application(objects: Sequence[Object], now: datetime) -> Observation:
-    """The simulated site responds as long as one of its pods is ready."""
+    """Return the application's simulated state. The site responds as long as one of its pods is ready."""
     pods = [item for item in objects if item["kind"] == "Pod"]
     workloads = {name_part(item): item for item in objects if item["kind"] != "Pod"}
     deployments = {about: item for about, item in workloads.items() if about.kind == "Deployment"}
@@ -125,7 +125,7 @@ def _observe_application(objects: Sequence[Object], now: datetime) -> Observatio
 
 
 def _describe_node(lease: Lease, number: int) -> Node:
-    """Workers have no public address."""
+    """Build the `Node` for a lease. Workers have no public address."""
     address = f"10.0.0.{number}" if lease.name in _RELAYED else f"198.51.100.{number}"
     return Node(lease=lease, machine=NodeMachine(name=lease.name, id=lease.name, address=address, network=lease.provider))
 

@@ -1,4 +1,7 @@
-"""metrics.k8s.io, in the form of metrics-server (kubernetes/metrics, pkg/apis/metrics/v1beta1). Usage is a few sine waves."""
+"""Simulates the metrics.k8s.io API of metrics-server (kubernetes/metrics, pkg/apis/metrics/v1beta1).
+
+Usage is a sum of sine waves.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,14 @@ RESOURCES = [
 
 
 def estimate_usage(name: str, now: float) -> tuple[float, float]:
-    """Millicores and MiB of the container or node with this name, at that time."""
+    """Return the simulated millicores and MiB that the container or node `name` uses at the time `now`."""
     seed = zlib.crc32(name.encode())
     swing = sum(share * math.sin(now / period + seed % 97) for period, share in ((7, 0.12), (53, 0.2), (600, 0.25)))
     return (40 + seed % 160) * (1 + swing), (90 + seed % 330) * (1 + swing / 8)
 
 
 def measure_pods(pods: list[Object], now: float) -> list[Object]:
-    """PodMetrics of those that run."""
+    """Return the PodMetrics of the running pods."""
     return [
         {
             **_describe("PodMetrics", pod, now),
@@ -36,7 +39,7 @@ def measure_pods(pods: list[Object], now: float) -> list[Object]:
 
 
 def measure_nodes(nodes: list[Object], pods: list[Object], now: float) -> list[Object]:
-    """NodeMetrics: the node's pods, and its system."""
+    """Return the NodeMetrics of each node: the usage of the node's pods plus the usage of its system."""
     found = []
     for node in nodes:
         name = node["metadata"]["name"]

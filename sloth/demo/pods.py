@@ -1,4 +1,4 @@
-"""How controllers create and count pods, and the scheduler (kubernetes.io, "Kubernetes Scheduler")."""
+"""Provides pod helpers for the simulated controllers, and simulates the scheduler (kubernetes.io, "Kubernetes Scheduler")."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ MOST_PODS = 200  # whatever `replicas` says, the demo stays small
 
 
 def is_ready(item: Object) -> bool:
-    """Of a pod or a node."""
+    """Return whether a pod or a node is ready and not terminating."""
     return get_condition(item, "Ready").get("status") == "True" and not is_terminating(item)
 
 
 def is_terminating(item: Object) -> bool:
-    """Whether it was deleted and has not gone yet."""
+    """Return whether the object was deleted but still exists."""
     return "deletionTimestamp" in item["metadata"]
 
 
 def create_pod(cluster: Cluster, owner: Object, template: Object, name: str = "") -> bool:
-    """Return whether there was room for it."""
+    """Create a pod from `template`. Return False if the demo has reached its pod limit."""
     source = f"{owner['kind'].lower()}-controller"
     if len(cluster.find("Pod")) >= MOST_PODS:
         if not any(
@@ -40,7 +40,7 @@ def create_pod(cluster: Cluster, owner: Object, template: Object, name: str = ""
 
 
 def delete_pod(cluster: Cluster, owner: Object, pod: Object) -> None:
-    """With the event of its controller."""
+    """Delete the pod, and record the event that the pod's controller would record."""
     if not is_terminating(pod):
         cluster.remove(pod)
         cluster.report(
@@ -49,13 +49,13 @@ def delete_pod(cluster: Cluster, owner: Object, pod: Object) -> None:
 
 
 def add_labels(template: Object, labels: dict[str, str]) -> Object:
-    """A copy of a pod template."""
+    """Return a copy of the pod template with `labels` added."""
     meta = template.get("metadata", {})
     return {**template, "metadata": {**meta, "labels": {**meta.get("labels", {}), **labels}}}
 
 
 def find_mismatch(spec: Object, node: Object) -> str:
-    """Why a pod with this spec does not belong on the node, in the scheduler's words."""
+    """Return the scheduler's message if the node's labels or taints exclude a pod with this spec, or else ""."""
     if not spec.get("nodeSelector", {}).items() <= node["metadata"].get("labels", {}).items():
         return "node(s) didn't match Pod's node affinity/selector"
     tolerated = {each.get("key") for each in spec.get("tolerations", ())}
@@ -91,7 +91,7 @@ def _tie_to(node: str) -> Object:
 
 
 def schedule_pod(cluster: Cluster, pod: Object) -> None:
-    """Bind it to the node that has the fewest of its siblings, then the fewest pods."""
+    """Bind the pod to the node with the fewest pods of the same owner. In a tie, the node with the fewest pods wins."""
     if pod["spec"].get("nodeName"):
         return
     meta, active = pod["metadata"], [each for each in cluster.find("Pod") if each["status"]["phase"] in ("Pending", "Running")]

@@ -1,4 +1,4 @@
-"""What the programs in the demo's containers write, and which of them crashes."""
+"""Simulates the logs of the demo's containers, and decides which container crashes."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ _CRASH = (
 
 
 def name_program(container: Object) -> str:
-    """`registry.example/shop/catalog:1.2` runs `catalog`."""
+    """Return the program name in the container's image, such as `catalog` for `registry.example/shop/catalog:1.2`."""
     return str(container["image"]).rpartition("/")[2].partition(":")[0]
 
 
 def will_crash(pod: Object) -> bool:
-    """The recommender does, until somebody gives it MODEL_URL."""
+    """Return whether the pod crashes. Only the recommender crashes, until somebody sets its MODEL_URL variable."""
     return any(
         name_program(each) == "recommender" and not any(variable["name"] == "MODEL_URL" for variable in each.get("env", ()))
         for each in pod["spec"]["containers"]
@@ -44,7 +44,7 @@ def will_crash(pod: Object) -> bool:
 
 
 def write_beginning(cluster: Cluster, pod: Object) -> None:
-    """A new run has a new log."""
+    """Start a new log for each container of the pod, and write the startup lines."""
     meta = pod["metadata"]
     for each in pod["spec"]["containers"]:
         cluster.logs.pop((meta["namespace"], meta["name"], each["name"], False), None)
@@ -54,20 +54,20 @@ def write_beginning(cluster: Cluster, pod: Object) -> None:
 
 
 def write_ending(cluster: Cluster, pod: Object) -> None:
-    """The last lines of a run."""
+    """Write the log lines that the pod's first container prints before it exits."""
     lines = _CRASH if will_crash(pod) else (f"INFO  processed {cluster.chance.randrange(20, 400)} items", "INFO  done")
     _write(cluster, pod, pod["spec"]["containers"][0], *lines)
 
 
 def rotate_logs(cluster: Cluster, pod: Object) -> None:
-    """The run that has ended is the previous one now."""
+    """Save the current log of each container as the log of the previous run."""
     for each in pod["spec"]["containers"]:
         key = pod["metadata"]["namespace"], pod["metadata"]["name"], each["name"]
         cluster.logs[*key, True] = list(cluster.logs.get((*key, False), ()))
 
 
 def write_traffic(cluster: Cluster) -> None:
-    """One second of work in every ready pod."""
+    """Write the log lines for one second of work in every ready pod."""
     chance = cluster.chance
     for pod in filter(is_ready, cluster.find("Pod")):
         component = (pod["metadata"].get("labels") or {}).get("app.kubernetes.io/component", "")

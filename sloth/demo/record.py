@@ -1,4 +1,4 @@
-"""What the demo remembers of its simulated runs: version, backups and certificates."""
+"""Stores the results of the demo's simulated runs: the version, the backups and the certificate lifetime."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _BYTES_PER_KEY = 9000
 
 @dataclass
 class DemoRecord:
-    """The state that runs change. `backups` are the newest first."""
+    """The state that simulated runs change. `backups` is sorted newest first."""
 
     running: str = VERSION
     under_way: str = ""
@@ -39,7 +39,7 @@ class DemoRecord:
         return backup
 
     def describe(self) -> Object:
-        """Return its fields, the versions that an upgrade can reach, and the recoverable times of applications' databases."""
+        """Return the fields, the versions that an upgrade can reach, and the recovery ranges of application databases."""
         now = datetime.now(UTC).isoformat(timespec="seconds")
         databases = [
             (claim, first["taken"]) for first in self.backups[-1:] for claim in first["volumes"] if claim.endswith("-db")

@@ -1,4 +1,4 @@
-"""What the demo's nodes and its Pod Security admission would say to a scan, judged by the real rules."""
+"""Simulates how the demo's nodes and Pod Security admission respond to a security scan. The real rules judge the responses."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _JSON = {"Content-Type": "application/json"}
 
 
 def scan_machines() -> bytes:
-    """The JSON of a `NodeScan`: nodes with the safe defaults, and somebody has opened a kubelet to strangers."""
+    """Return a simulated `NodeScan` as JSON. The nodes have safe defaults, except for one kubelet with an open read-only port."""
     from sloth.security.cis import judge_nodes
     from sloth.security.finding import NodeScan
     from sloth.security.probe import parse_answer
@@ -28,7 +28,7 @@ def scan_machines() -> bytes:
 
 
 def judge_pods(cluster: Cluster, method: str, path: str, body: bytes) -> Reply | None:
-    """The answer to a dry run that labels a namespace with a level: no pod of the demo has a `securityContext`."""
+    """Respond to a dry run that sets a namespace's Pod Security level. No pod of the demo has a `securityContext`."""
     namespace = re.fullmatch(r"/api/v1/namespaces/([^/]+)", path)
     level = re.search(rb'"pod-security.kubernetes.io/enforce": ?"([^"]*)"', body)
     if method != "PATCH" or not namespace or not level or level[1] in (b"privileged", b"baseline"):

@@ -1,4 +1,4 @@
-"""The demo's API server: the fake one, with controllers and simulated streams."""
+"""The demo's API server: the fake API server, extended with controllers and simulated streams."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PAST = 900  # seconds that the charts show at once
 
 
 class _Deadline(threading.Event):
-    """Ends a watch after its `timeoutSeconds`, so that one whose client has left does not keep a thread for ever."""
+    """An event that ends a watch after `timeoutSeconds`, so that a watch whose client has left does not keep a thread forever."""
 
     def __init__(self, stopping: threading.Event, seconds: float) -> None:
         super().__init__()
@@ -32,7 +32,7 @@ class _Deadline(threading.Event):
 
 
 class DemoKube(FakeKube):
-    """A context manager. It keeps no list of requests, and its token is random."""
+    """The demo's API server, used as a context manager. The server keeps no list of requests, and its token is random."""
 
     poll_seconds = 0.25
 
@@ -52,11 +52,11 @@ class DemoKube(FakeKube):
 
     @property
     def has_streams(self) -> bool:
-        """Simulated ones."""
+        """Always true, because the demo simulates streams."""
         return True
 
     def answer(self, method: str, target: str, headers: dict[str, str], body: bytes) -> Reply:
-        """One request."""
+        """Respond to one HTTP request."""
         parts = urlsplit(target)
         query = dict(parse_qsl(parts.query))
         user = self.tokens.get(headers.get("authorization", "").removeprefix("Bearer "))
@@ -104,6 +104,6 @@ class DemoKube(FakeKube):
             return [{"at": now - ago, "items": metrics.measure_nodes(nodes, pods, now - ago)} for ago in range(_PAST, 0, -10)]
 
     def serve_stream(self, sock: socket.socket, pod: bytes, target: str, protocol: str, cut: int) -> None:
-        """One simulated stream."""
+        """Serve one simulated stream."""
         with kube_streams.open_wire(sock, cut) as wire:
             streams.converse(wire, json.loads(pod), target)

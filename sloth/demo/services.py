@@ -1,4 +1,4 @@
-"""The small controllers: endpoints, disruption budgets, volumes, definitions, and the shop's operator.
+"""Simulates the small controllers: endpoints, disruption budgets, volumes, CRDs and the shop's operator.
 
 What each writes is in the API reference of its kind (kubernetes.io/docs/reference/kubernetes-api).
 """
@@ -19,7 +19,7 @@ def _select_pods(cluster: Cluster, owner: Object, selector: Object) -> list[Obje
 
 
 def sync_service(cluster: Cluster, service: Object) -> None:
-    """Keep its EndpointSlice."""
+    """Create or update the Service's EndpointSlice."""
     spec, name = service["spec"], service["metadata"]["name"]
     if not spec.get("selector"):
         return
@@ -39,7 +39,7 @@ def sync_service(cluster: Cluster, service: Object) -> None:
 
 
 def sync_budget(cluster: Cluster, budget: Object) -> None:
-    """Count the disruptions that it allows."""
+    """Update the budget's status with the number of allowed disruptions."""
     spec = budget["spec"]
     pods = _select_pods(cluster, budget, spec["selector"])
     value = spec.get("minAvailable", spec.get("maxUnavailable", 0))
@@ -64,13 +64,13 @@ def sync_claim(cluster: Cluster, claim: Object) -> None:
 
 
 def sync_definition(cluster: Cluster, definition: Object) -> None:
-    """The API server serves a custom kind at once."""
+    """Mark the CRD as established, because the API server serves a custom kind at once."""
     conditions = [cluster.describe_condition(definition, kind, True) for kind in ("NamesAccepted", "Established")]
     cluster.change(definition, status={"conditions": conditions, "acceptedNames": definition["spec"]["names"]})
 
 
 def sync_cache(cluster: Cluster, cache: Object) -> None:
-    """The operator: a Cache is a StatefulSet of Valkey."""
+    """Simulate the shop's operator, which runs a StatefulSet of Valkey for each Cache object."""
     spec, meta = cache["spec"], cache["metadata"]
     image = f"valkey/valkey:{spec['version']}"
     wanted = describe_workload("StatefulSet", f"{meta['namespace']}/{meta['name']}", image, 6379, replicas=spec["replicas"])

@@ -1,4 +1,4 @@
-"""StatefulSets and DaemonSets, after kubernetes/kubernetes, pkg/controller/{statefulset,daemon,history}."""
+"""Simulates StatefulSets and DaemonSets. Follows kubernetes/kubernetes, pkg/controller/{statefulset,daemon,history}."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _HASH = "controller-revision-hash"
 
 
 def sync_stateful_set(cluster: Cluster, owner: Object) -> None:
-    """Pods are created in order, and deleted and updated in reverse order, each when the others are ready."""
+    """Create the set's pods in order, and delete or update the pods in reverse order, each when the other pods are ready."""
     spec, revision = owner["spec"], _record_revision(cluster, owner)
     pods = {each["metadata"]["name"]: each for each in cluster.find_children(owner, "Pod")}
     names = [f"{owner['metadata']['name']}-{index}" for index in range(min(spec["replicas"], MOST_PODS))]
@@ -46,7 +46,7 @@ def _create_member(cluster: Cluster, owner: Object, name: str, revision: str) ->
 
 
 def sync_daemon_set(cluster: Cluster, owner: Object) -> None:
-    """One pod on every node that fits; one at a time is updated."""
+    """Run one pod on every matching node, and update one pod at a time."""
     spec, revision = owner["spec"], _record_revision(cluster, owner).rpartition("-")[2]
     template = add_labels(spec["template"], {_HASH: revision})
     nodes = [each["metadata"]["name"] for each in cluster.find("Node") if not find_mismatch(template["spec"], each)]

@@ -1,4 +1,4 @@
-"""What is in the demo cluster: five nodes at three places, and a small shop."""
+"""Defines the contents of the demo cluster: five nodes in three regions, and a small online shop."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ REGISTRY = "registry.example/shop"
 
 
 class Machine(NamedTuple):
-    """One node. `address` is in the mesh."""
+    """The machine of a demo node. `address` is the mesh address."""
 
     name: str
     role: str
@@ -33,14 +33,14 @@ MACHINES = (
 
 
 def describe(api_version: str, kind: str, path: str, **body: Any) -> Object:
-    """An object; `path` is `namespace/name` or `name`."""
+    """Build a Kubernetes object. `path` is `namespace/name` or `name`."""
     namespace, _, name = path.rpartition("/")
     meta = {"name": name, **({"namespace": namespace} if namespace else {}), **body.pop("metadata", {})}
     return {"apiVersion": api_version, "kind": kind, "metadata": meta, **body}
 
 
 def describe_node(machine: Machine, stamp: str) -> Object:
-    """As its kubelet registers it."""
+    """Build the Node object that the machine's kubelet would register."""
     role = f"node-role.kubernetes.io/{machine.role}"
     labels = {role: "", "kubernetes.io/hostname": machine.name, "kubernetes.io/os": "linux"}
     labels["topology.kubernetes.io/region"] = machine.region
@@ -70,7 +70,7 @@ def describe_node(machine: Machine, stamp: str) -> Object:
 def describe_workload(
     kind: str, path: str, image: str, port: int, *, pod: Object | None = None, container: Object | None = None, **spec: Any
 ) -> Object:
-    """A workload with one container that has its name. `pod`, `container` and `spec` add fields."""
+    """Build a workload with one container that is named after the workload. `pod`, `container` and `spec` add fields."""
     name = path.rpartition("/")[2]
     resources = {"requests": {"cpu": "150m", "memory": "256Mi"}, "limits": {"memory": "512Mi"}}
     main = {"name": name, "image": image, "ports": [{"containerPort": port, "protocol": "TCP"}], "resources": resources}
@@ -80,7 +80,7 @@ def describe_workload(
 
 
 def describe_app(name: str, version: str, replicas: int, cause: str) -> Object:
-    """One of the shop's own programs."""
+    """Build the Deployment for one of the shop's own programs."""
     settings = {"envFrom": [{"configMapRef": {"name": "settings"}}, {"secretRef": {"name": "database"}}]}
     found = describe_workload(
         "Deployment", f"shop/{name}", f"{REGISTRY}/{name}:{version}", 8080, container=settings, replicas=replicas
@@ -95,7 +95,7 @@ def _describe_service(path: str, port: int, target: int) -> Object:
 
 
 def describe_platform() -> list[Object]:
-    """What the shop runs on."""
+    """Build the objects that the shop depends on, such as namespaces, system workloads, ingress and the operator."""
     anywhere = {"tolerations": [{"operator": "Exists"}]}
     managed = {"labels": {"app.kubernetes.io/name": "cache-operator"}}
     fields = {"replicas": {"type": "integer"}, "version": {"type": "string"}}
@@ -141,7 +141,7 @@ def describe_platform() -> list[Object]:
 
 
 def describe_shop() -> list[Object]:
-    """The first release."""
+    """Build the objects of the shop's first release."""
     claim = {
         "metadata": {"name": "data"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "20Gi"}}},
@@ -172,7 +172,7 @@ def describe_shop() -> list[Object]:
 
 
 def describe_mailer() -> Object:
-    """A CronJob, so that something happens without the user."""
+    """Build the mailer CronJob, so that the demo shows activity without any user action."""
     pod = {"restartPolicy": "Never", "containers": [{"name": "mailer", "image": f"{REGISTRY}/mailer:1.2.0"}]}
     spec = {"schedule": "*/2 * * * *", "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
     return describe("batch/v1", "CronJob", "shop/send-receipts", spec=spec)

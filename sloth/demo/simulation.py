@@ -62,7 +62,7 @@ def create_cluster() -> Cluster:
 
 
 def pass_time(cluster: Cluster, until: float) -> None:
-    """Move a stopped clock forward, from one thing that happens to the next."""
+    """Advance the stopped clock to `until`, and run the controllers whenever a timer is due."""
     reconcile(cluster)
     while cluster.alarm <= until:
         cluster.past = min(cluster.alarm + 1, until)  # what is due at nearly the same time takes one round
@@ -87,7 +87,7 @@ def reconcile(cluster: Cluster) -> None:
 
 
 def _collect_garbage(cluster: Cluster) -> None:
-    """Delete what has lost all its owners (kubernetes.io, "Garbage Collection"), and volumes that have lost their claim."""
+    """Delete objects whose owners are all gone (kubernetes.io, "Garbage Collection"), and volumes whose claim is gone."""
     uids = {item["metadata"]["uid"] for item in cluster.objects.values()}
     for item in list(cluster.objects.values()):
         if "ownerReferences" in item["metadata"] or item["kind"] == "PersistentVolume":
@@ -98,7 +98,7 @@ def _collect_garbage(cluster: Cluster) -> None:
 
 
 def _forget(cluster: Cluster) -> None:
-    """Keep memory bounded."""
+    """Drop old events, old changes, and the timers and logs of deleted pods, to keep memory bounded."""
     for event in sorted(cluster.find("Event"), key=lambda each: int(each["metadata"]["resourceVersion"]))[:-KEPT_EVENTS]:
         cluster.remove(event)
     if len(cluster.history) > KEPT_CHANGES:
@@ -110,7 +110,7 @@ def _forget(cluster: Cluster) -> None:
 
 
 def simulate(cluster: Cluster, stopping: threading.Event) -> None:
-    """Run until `stopping` is set. Between changes it only writes logs, once a second."""
+    """Run the controllers until `stopping` is set. While nothing changes, only logs are written, once a second."""
     seen, next_lines = 0, 0.0
     while not stopping.is_set():
         with cluster.lock:

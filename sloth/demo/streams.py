@@ -1,4 +1,4 @@
-"""Exec, attach and port-forward of the demo. They are pretence: nothing here starts a program or opens a file or a socket."""
+"""Simulates exec, attach and port-forward for the demo. Nothing here starts a program or opens a file or a socket."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _LONGEST_LINE = 4096
 
 
 def converse(wire: Wire, pod: Object, target: str) -> None:
-    """Serve one stream into a pod."""
+    """Serve one exec, attach or port-forward stream to a pod."""
     parts = urlsplit(target)
     query = parse_qsl(parts.query)
     options, words = dict(query), [value for key, value in query if key == "command"]
@@ -38,7 +38,7 @@ def converse(wire: Wire, pod: Object, target: str) -> None:
 
 
 def _answer(pod: Object, words: list[str]) -> tuple[str, int]:
-    """Output and exit code of a command."""
+    """Return the simulated output and exit code of a command."""
     name, main = pod["metadata"]["name"], pod["spec"]["containers"][0]
     if words == ["cat", "/proc/net/tcp"]:  # for the probe `ports`
         ports = [port["containerPort"] for container in pod["spec"]["containers"] for port in container.get("ports", ())]
@@ -77,7 +77,7 @@ def _run_shell(wire: Wire, pod: Object, *, tty: bool) -> int:
 
 
 def _read_lines(wire: Wire, *, echo: bool) -> Iterator[str]:
-    """What a terminal's line discipline does: echo, backspace, Ctrl C and Ctrl D."""
+    """Yield the input lines, and handle echo, backspace, Ctrl-C and Ctrl-D like a terminal's line discipline."""
     line, decoder = "", codecs.getincrementaldecoder("utf-8")("replace")
     while not wire.over:
         for channel, data in wire.receive():

@@ -16,7 +16,9 @@ POD_WORDS = "ls -tr /var/log/pods/kube-system_etcd-*/etcd/*.log | tail -n 2 | xa
 
 @dataclass(frozen=True, kw_only=True)
 class EtcdAccess:
-    """Paths on a control-plane node. Members listen on the node's mesh address, so any of them can query all of them.
+    """The paths and ports of etcd on a control-plane node.
+
+    Members listen on their node's mesh address, so each member can query all others.
 
     `etcdctl` and `etcdutl` are in root's PATH; a distribution without them delivers them.
     """
@@ -41,22 +43,28 @@ class EtcdAccess:
 
     @property
     def last_words(self) -> str:
-        """Shell text that prints the member's last log lines, newest last. Only reads."""
+        """A read-only shell command that prints the member's last log lines, newest last."""
         return self.words or f"journalctl -u {self.unit} -n 60 -o cat --no-pager"
 
     def flags(self, *addresses: str, seconds: int = 8) -> str:
-        """Flags for `etcdctl` to reach the members at these mesh addresses: 2 s to connect, `seconds` to answer (0: unset)."""
+        """Return the `etcdctl` flags that reach the members at these mesh addresses.
+
+        The connection timeout is 2 s, and the command timeout is `seconds` (unset if 0).
+        """
         endpoints = ",".join(self.client(address) for address in addresses)
         return f"--endpoints={endpoints} {self.credentials(seconds=seconds)}"
 
     def credentials(self, *, seconds: int = 8, indirect: bool = False) -> str:
-        """The same flags without endpoints. `indirect`: for `xargs` or a script, where the step does not stretch the limits."""
+        """Return the `etcdctl` flags for certificates and timeouts, without endpoints.
+
+        Set `indirect` for use in `xargs` or a script, where the step does not scale the timeouts.
+        """
         dial, command = (f"$(({each} * {SHELL_FACTOR}))" if indirect else each for each in (2, seconds))
         limit = f" --command-timeout={command}s" if seconds else ""
         return f"--cacert {self.cacert} --cert {self.cert} --key {self.key} --dial-timeout={dial}s{limit}"
 
 
 def addresses(cluster: Cluster) -> dict[str, str]:
-    """Mesh address -> name of every current, planned and former control-plane node, which could be members."""
+    """Map the mesh address of every current, planned and former control-plane node, which may be a member, to its name."""
     leases = (*cluster.plan.leases, *cluster.plan.remove, *cluster.record.leases)
     return {lease.mesh_address: lease.name for lease in leases if lease.role == "control-plane"}

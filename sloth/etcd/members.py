@@ -16,7 +16,7 @@ from sloth.etcd.versions import etcd_version, newest
 
 @dataclass(frozen=True, kw_only=True)
 class Member:
-    """One member. A learner does not vote; one that never started counts as a voter but cannot vote."""
+    """An etcd member. A learner does not vote. A member that never started counts as a voter, but cannot vote."""
 
     id: str  # hexadecimal
     name: str = ""  # the node's name where its address is known, else what etcd calls it; "" while it has not started
@@ -34,7 +34,7 @@ class Member:
 
     @property
     def state(self) -> str:
-        """Description of its state."""
+        """A description of the member's health, for messages."""
         if self.learner:
             return "learner, does not vote"
         if self.healthy:

@@ -39,7 +39,7 @@ class Tally:
 
     @property
     def members(self) -> str:
-        """`3 voting members, 2 healthy, 2 needed`."""
+        """The counts as text, such as `3 voting members, 2 healthy, 2 needed`."""
         return f"{pluralize(self.voting, 'voting member')}, {str(self).partition(', ')[2]}"
 
     def __str__(self) -> str:
@@ -48,14 +48,14 @@ class Tally:
 
 @dataclass(frozen=True, kw_only=True)
 class Verdict:
-    """Whether these members may leave. `after` has the count and a description for each part."""
+    """The decision whether members may leave or stop. `after` has a description and the vote count for each stage."""
 
     now: Tally
     after: tuple[tuple[str, Tally], ...]
 
     @property
     def allowed(self) -> bool:
-        """Whether there is quorum now and after every part."""
+        """Whether etcd has a quorum now and after every stage."""
         return self.now.decides and all(tally.decides for _, tally in self.after)
 
     @property
@@ -75,7 +75,10 @@ def tally(members: Sequence[Member]) -> Tally:
 
 
 def check_removal(members: Sequence[Member], leaving: Sequence[Member]) -> Verdict:
-    """Remove members one after the other, in this order: the members before each removal decide about it."""
+    """Check whether etcd keeps its quorum if the members in `leaving` are removed one at a time, in order.
+
+    The members that exist before each removal must agree to that removal.
+    """
     after = []
     gone: list[Member] = []
     for member in leaving:
@@ -86,7 +89,10 @@ def check_removal(members: Sequence[Member], leaving: Sequence[Member]) -> Verdi
 
 
 def check_pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
-    """Stop members temporarily and together (a reboot, an upgrade): they stay members, so their votes are missing."""
+    """Check whether etcd keeps its quorum while the members in `stopping` are all down, as in a reboot or an upgrade.
+
+    Stopped members remain members, so their votes are missing.
+    """
     if not stopping:
         return Verdict(now=tally(members), after=())
     names = {member.id for member in stopping}
@@ -96,7 +102,7 @@ def check_pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdic
 
 
 def describe_single_member(members: Sequence[Member], survivor: Member) -> str:
-    """What continuing with this member alone means, line by line."""
+    """Return a multi-line explanation of what it means to continue with `survivor` as the only member."""
     now = tally(members)
     answering = 1 + sum(member.answers for member in members if not member.learner and member is not survivor)
     more = now.needed - answering
@@ -111,7 +117,7 @@ def describe_single_member(members: Sequence[Member], survivor: Member) -> str:
 
 
 def refusal(verdict: Verdict, names: Sequence[str], members: Sequence[Member], *, hint: str = "") -> KubernetesError:
-    """The error for a verdict that does not allow: the calculation, and the state of every member."""
+    """Build the error for a verdict that refuses the change. The error shows the calculation and the state of every member."""
     return KubernetesError(
         "etcd/quorum",
         f"cannot remove or stop {', '.join(names)}: etcd would lose quorum",

@@ -16,7 +16,9 @@ _SNAPSHOT_SECONDS = 180.0  # without progress
 
 
 def ask_members(access: EtcdAccess, server: str, addresses: Collection[str]) -> list[Step]:
-    """Three questions for `members_of`: who is a member, who is healthy, who answers.
+    """Return three steps that list the members, check their health, and check which members respond.
+
+    `members_of` parses the results.
 
     `server` is the mesh address of the node to ask first, `addresses` those of all control-plane nodes. The list is read without
     asking the others (`--consistency=s`), so it works without quorum. Only started members are asked for their health: a node
@@ -46,14 +48,17 @@ def members_of(results: Sequence[Result], access: EtcdAccess, names: Mapping[str
 
 
 def query_members(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
-    """The members as seen by that control-plane node, with the names of known nodes. One round trip."""
+    """Return the etcd members as `server` sees them, with the names of known nodes. Takes one round trip."""
     known = addresses(cluster)
     results = yield from run_steps(ask_members(access, server.mesh_address, known))
     return members_of(results, access, known)
 
 
 def remove_member(access: EtcdAccess, member: Member, addresses: Sequence[str]) -> Do:
-    """Remove one member through `addresses`, which must not contain its own. Ignores a member that was removed already."""
+    """Return a step that removes `member` through `addresses`, which must not contain the member's own address.
+
+    The step does nothing if the member was already removed.
+    """
     flags = access.flags(*addresses)
     gone = f"listed=$(etcdctl member list -w simple {flags}) && ! echo \"$listed\" | grep -q '^{member.id}, '"
     return Do(
@@ -78,7 +83,7 @@ def wait_healthy(access: EtcdAccess, address: str, name: str, *, timeout: float 
 
 
 def check_snapshot_space(access: EtcdAccess, *, folder: str = SNAPSHOTS) -> Ask:
-    """Check for free space before anything starts that saves a snapshot. Changes nothing."""
+    """Return a read-only step that checks the free space for a snapshot, before an operation that saves a snapshot starts."""
     data = f"{quote(access.data_dir)}/member/snap/db"
     text = f"""at={quote(folder)}; until [ -e "$at" ]; do at=${{at%/*}}; done
 free=$(df -Pk "$at" | awk 'NR == 2 {{print $4}}'); need=$(($(stat -c %s {data} 2>/dev/null || echo 0) / 1024 + 1024))
@@ -87,7 +92,9 @@ free=$(df -Pk "$at" | awk 'NR == 2 {{print $4}}'); need=$(($(stat -c %s {data} 2
 
 
 def snapshot(access: EtcdAccess, address: str, why: str, *, folder: str = SNAPSHOTS, kept: int = KEPT) -> Do:
-    """Save a snapshot to `folder` on the node at that address, `TIME-WHY.db`, 0600; prints its path.
+    """Return a step that saves a snapshot on the node at `address` and prints its path.
+
+    The file is `TIME-WHY.db` in `folder`, with mode 0600.
 
     etcdctl writes a temporary file, compares the digest that etcd sends at the end, and renames it
     (client/v3/snapshot/v3_snapshot.go of etcd 3.6). Partial files are deleted. Only the last `kept` ones of this kind stay.

@@ -1,4 +1,4 @@
-"""Which version of etcd may follow which: never an older one, one minor at a time, and only from a recent patch.
+"""Defines the valid etcd upgrades: never a downgrade, one minor version at a time, and only from a recent patch.
 
 Source: etcd.io, "Upgrade etcd from v3.5 to v3.6" and "Upgrade etcd from v3.6 to v3.7". Versions here look like `3.6.8`.
 """
@@ -40,7 +40,10 @@ def next_minor(version: str) -> str:
 
 
 def data_problem(written_by: str, target: str) -> str:
-    """Say why `target` cannot open a snapshot; "" if it can. The patches of a minor version share their format."""
+    """Return why etcd `target` cannot open a snapshot from etcd `written_by`, or "" if it can.
+
+    All patches of a minor version share the same format.
+    """
     if minor(target) < minor(written_by):
         return f"etcd {target} is older"
     if minor(target) > minor(next_minor(written_by)):
@@ -61,7 +64,7 @@ def move_problem(running: str, target: str) -> str:
 
 
 def find_route(running: Iterable[str], target: str, available: Iterable[str] = ()) -> list[str] | None:
-    """List the versions that the members must reach in turn, with at most one of `available` before `target`.
+    """List the versions that the members must be upgraded to, in order. At most one version from `available` precedes `target`.
 
     Empty if all run the target; None if there is no route.
     """

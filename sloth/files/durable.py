@@ -1,4 +1,4 @@
-"""Crash-safe files: written to a temporary file, synced, renamed; read and changed under flock(2)."""
+"""Writes files crash-safely (temporary file, sync, rename), and locks files with flock(2) while they are read and changed."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ _MOUNTED = (errno.EBUSY, errno.EXDEV)  # a file that is a mount point, as in con
 
 @contextmanager
 def write_aside(path: Path, data: bytes) -> Iterator[Path]:
-    """Yield a new file next to `path`, mode 0600, with this content on disk; deleted afterwards unless renamed. Raises OSError.
+    """Yield a temporary file next to `path`, with mode 0600 and `data` synced to disk.
+
+    The file is deleted afterwards unless it was renamed. Raises OSError.
 
     It is locked meanwhile. Unlocked ones are left by killed processes and are deleted first.
     """

@@ -22,7 +22,7 @@ _QUOTE_DOLLAR = "put a value with a literal `$` into single quotes, and write on
 
 
 def read_secret_file(file: Path, *, strict: bool = False) -> dict[str, str]:
-    """Read a file like `.env`, but without this shell's variables, which describe this machine. Raises ConfigError.
+    """Read a `.env` file without using the shell's variables, which describe only this machine. Raises ConfigError.
 
     `strict` is for a file that another tool may have read so far: each value is the same as in Compose, or is refused.
     """
@@ -70,7 +70,7 @@ def _read_as_dotenv(value: str, values: Mapping[str, str]) -> str:
 
 
 def read_checked(file: Path) -> str:
-    """Return the text of a file whose lines all parse. Raises ConfigError, which never quotes it."""
+    """Return the text of an env file after checking that every line parses. Raises ConfigError, which never quotes the text."""
     try:
         with file.open("rb") as stream:
             content = stream.read(MAX_VARIABLES_BYTES + 1)

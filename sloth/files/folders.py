@@ -23,7 +23,7 @@ def private(path: Path) -> Path:
 
 
 def age(path: Path) -> float:
-    """Seconds since a file was written, by the file system's clock: on a network disk, that of its server.
+    """Return the seconds since a file was written, by the file system's clock, which for a network disk is the server's clock.
 
     Raises OSError.
     """

@@ -1,4 +1,4 @@
-"""YAML and JSON as Kubernetes' own programs read them, with PyYAML's parser and the meaning that Go's reader gives to words.
+"""Parses YAML and JSON like Kubernetes' own programs do: with PyYAML's parser, but with Go's rules for scalar values.
 
 Sources: go.yaml.in/yaml/v2, resolve.go and decode.go (plain words, merge keys, tags); sigs.k8s.io/yaml, yaml.go (keys as
 text); k8s.io/apimachinery, pkg/util/yaml/decoder.go (streams of JSON) and pkg/util/json (numbers). Dates are texts there, `y` is
@@ -32,7 +32,7 @@ _HALF = re.compile(r"\\u[dD][89a-fA-F]")
 
 
 def documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, Any]]:
-    """Each non-empty document: its value, and its node (None for JSON that is not valid YAML).
+    """Yield the value and the node of each non-empty document. The node is None for JSON that is not valid YAML.
 
     `budget`: shared by texts whose limits count together. Raises NotReadable.
     """
@@ -52,13 +52,13 @@ def documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, An
 
 
 def _advance(mark: Mark, text: str) -> Mark:
-    """The place behind a text that begins at `mark`."""
+    """Return the position after `text`, which begins at `mark`."""
     lines = text.count("\n")
     return Mark(mark.line + lines, len(text) - text.rfind("\n") - 1 + (0 if lines else mark.column))
 
 
 def _compose_json(text: str, value: Any, origin: Mark, budget: Budget) -> Node | None:
-    """The node of one JSON object, for the places of its fields. Raises TooLarge."""
+    """Return the YAML node of one JSON object, which gives the positions of the object's fields. Raises TooLarge."""
     import yaml
 
     spent = budget.values, budget.characters
@@ -73,7 +73,7 @@ def _compose_json(text: str, value: Any, origin: Mark, budget: Budget) -> Node |
 
 
 def _json(text: str) -> Iterator[tuple[Any, int, int]]:
-    """Objects back to back, until something is none: that may be YAML."""
+    """Yield consecutive JSON objects with their start and end offsets. Stops at the first other content, which may be YAML."""
     at = 0
     read = json.JSONDecoder(parse_float=_finite, parse_int=lambda word: _number(int(word)), parse_constant=_no_json)
     while (at := _end(text, at)) < len(text) and text[at] == "{":
@@ -91,7 +91,7 @@ def _json(text: str) -> Iterator[tuple[Any, int, int]]:
 
 
 def _no_json(word: str) -> None:
-    """`NaN` and `Infinity`, which Python writes and reads: in YAML they are words."""
+    """Raise ValueError for `NaN` and `Infinity`. Python's JSON module accepts these words, but in YAML they are strings."""
     raise ValueError(word)
 
 
@@ -107,13 +107,16 @@ def _end(text: str, at: int) -> int:
 
 
 def json_for_yaml(value: object) -> str:
-    """JSON that a YAML parser reads alike: it takes no surrogate pairs, and only escapes for controls and line separators."""
+    """Return JSON that a YAML parser reads as the same value.
+
+    YAML accepts no surrogate pairs, and requires escapes for control characters and line separators.
+    """
     text = json.dumps(value, ensure_ascii=False)
     return re.sub("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]", lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 class Values:
-    """Nodes as values of JSON. Aliases are the same object."""
+    """Converts YAML nodes to JSON values. An alias gives the same Python object as its anchor."""
 
     twice = False
     """Whether a key may be there twice. Then the last one counts."""
@@ -131,14 +134,14 @@ class Values:
         return self._made[id(node)]
 
     def word(self, node: Any) -> Any:
-        """The value of a word. Raises NotReadable."""
+        """Return the value of a scalar node. Raises NotReadable."""
         found = _scalar(node)
         if isinstance(found, float) and not math.isfinite(found):
             raise _wrong(node, "JSON has no such number; put it in quotes")
         return _number(found)
 
     def below(self, name: str, node: Any) -> Any:
-        """The value of a key. Raises NotReadable."""
+        """Return the value of `node`, which is stored under the key `name` of a mapping. Raises NotReadable."""
         return self.of(node)
 
     def _mapping(self, node: Any) -> dict[str, Any]:
@@ -166,7 +169,7 @@ def _wrong(node: Any, why: str) -> NotReadable:
 
 
 def _scalar(node: Any) -> Any:
-    """A word as Go's reader resolves it: None, bool, int, float or str. Raises NotReadable."""
+    """Resolve a scalar node like Go's YAML reader, to None, a bool, an int, a float or a str. Raises NotReadable."""
     text, kind = str(node.value), node.tag.removeprefix(TAG)
     if kind == "binary":
         try:
@@ -199,7 +202,7 @@ def _resolved(text: str) -> Any:
 
 
 def _whole(text: str) -> int | None:
-    """The number of any base, if it has 64 bits at most."""
+    """Parse a decimal, hexadecimal, octal or binary integer. Returns None unless `text` is an integer of at most 64 bits."""
     found = _INT.fullmatch(text)
     if not found:
         return None
@@ -210,14 +213,14 @@ def _whole(text: str) -> int | None:
 
 
 def _number(value: Any) -> Any:
-    """As it is sent: whole numbers of 64 bits are whole, all others are not."""
+    """Convert a number to the type in which it is sent: int for a whole number that fits in 64 bits, otherwise float."""
     if isinstance(value, float) and value.is_integer() and -(2**63) <= value < 2**63:
         return int(value)
     return float(value) if isinstance(value, int) and not -(2**63) <= value < 2**63 else value
 
 
 def _key(node: Any) -> str:
-    """A key as text: JSON has no others. Raises NotReadable."""
+    """Convert a mapping key to a string, because JSON has only string keys. Raises NotReadable."""
     found = _scalar(node) if node.id == "scalar" else None
     if found is None or (isinstance(found, int) and found >= 2**63):
         template = "`{{`: a template that nothing has filled in, or a text that needs quotes"
@@ -228,7 +231,7 @@ def _key(node: Any) -> str:
 
 
 def _short(value: float) -> str:
-    """A key such as `1.10` as Go writes it: the shortest text that means the same in 32 bits."""
+    """Format a float key such as `1.10` like Go does, as the shortest text that gives the same 32-bit float."""
     if not math.isfinite(value):
         return ".nan" if math.isnan(value) else ".inf" if value > 0 else "-.inf"
     try:

@@ -20,7 +20,7 @@ def run_while_writing(
     given: bytes = b"",
     stdout: int = subprocess.PIPE,
 ) -> subprocess.CompletedProcess[bytes]:
-    """Run it, and capture its output. Raises TimeoutExpired after `seconds` in which no file below `folder` changed."""
+    """Run `command` and capture its output. Raises TimeoutExpired after `seconds` in which no file below `folder` changed."""
     stdin = subprocess.PIPE if given else subprocess.DEVNULL
     with subprocess.Popen(command, env=env, cwd=cwd, stdin=stdin, stdout=stdout, stderr=subprocess.PIPE) as process:
         try:

@@ -15,7 +15,7 @@ DOLLAR = re.compile(
 
 
 class TextError(ValueError):
-    """A text that cannot be used. `problem` continues a sentence about the text, and quotes no value."""
+    """Raised for a text that cannot be used. `problem` completes a sentence about the text, and never quotes a value."""
 
     def __init__(self, problem: str, advice: str) -> None:
         super().__init__(problem)

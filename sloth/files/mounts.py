@@ -17,14 +17,14 @@ _MACOS = re.compile(r" on (/.*) \((\w+)[,)]")  # mount(8)
 
 
 def is_on_other_machine(folder: Path) -> bool:
-    """Tell whether a network file system has the folder. False if that is not known."""
+    """Return whether `folder` is on a network file system. Returns False if this cannot be determined."""
     path = Path(os.path.realpath(folder))
     above = {len(point.parts): kind for point, kind in list_mounts() if path.is_relative_to(point)}
     return bool(above and _REMOTE.fullmatch(above[max(above)]))
 
 
 def list_mounts() -> list[tuple[Path, str]]:
-    """List mount points with the types of their file systems. A later one hides an earlier one."""
+    """List the mount points with their file system types. A later mount hides an earlier mount at the same path."""
     table = Path("/proc/self/mounts")
     try:
         if table.exists():

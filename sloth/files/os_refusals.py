@@ -29,7 +29,10 @@ _EXPLANATIONS = {
 
 
 def refusal(error: OSError, places: Iterable[Path] = ()) -> MachinesError | None:
-    """Convert the exception; None if it is not an operating system error. `places` are the folders that sloth writes to."""
+    """Convert an OSError to a MachinesError, or return None if it is not a known operating system error.
+
+    `places` lists the directories that sloth writes to.
+    """
     if error.errno is None or error.strerror != os.strerror(error.errno):  # TLS and name resolution have numbers of their own
         return None
     if error.errno == errno.ENOENT and not error.filename and _folder_gone():
@@ -43,7 +46,7 @@ def refusal(error: OSError, places: Iterable[Path] = ()) -> MachinesError | None
 
 
 def _fullest(places: Iterable[Path]) -> str:
-    """Folder on the fullest disk, because a failed write does not say where it failed."""
+    """Return the first directory whose disk is almost full, or "". A failed write does not report where it failed."""
     for place in (*places, Path(tempfile.gettempdir()), Path()):
         if shutil.disk_usage(nearest(place)).free < _ROOM:
             return str(place)

@@ -1,4 +1,4 @@
-"""Tells whether a path is there, for callers to whom "cannot be seen" must not mean "absent".
+"""Checks whether a path exists, for callers that must not mistake an inaccessible path for a missing path.
 
 From Python 3.14 on, `Path.exists`, `is_file` and `is_dir` answer False for every error, a refused permission too.
 """

@@ -34,7 +34,7 @@ class _Node(Struct):
     inner: list[_Node] = field(default_factory=list)
 
     def data(self) -> Any:
-        """The data. Of duplicate keys the last one counts, as in Go."""
+        """Return the node's data, with each scalar as a tag and a value. Among duplicate keys the last key wins, as in Go."""
         if self.kind == "scalar":
             return _NULL if self.meant[0] == _NULL[0] else self.meant
         if self.kind == "alias":
@@ -48,19 +48,19 @@ class _Node(Struct):
             raise ValueError("a key is a list or a mapping") from None
 
     def find(self, step: str | int) -> int:
-        """Index of that item, or of that key's value, in `inner`; -1 if there is none."""
+        """Return the index in `inner` of the list item or mapping value that `step` selects, or -1 if it is not found."""
         if self.kind == "list" and isinstance(step, int):
             return step if step < len(self.inner) else -1
         keys = self.inner[::2] if self.kind == "map" else []
         return max((2 * at + 1 for at, key in enumerate(keys) if key.meant == (_STR, step)), default=-1)
 
     def last(self) -> int:
-        """End of its last token, because a block's own mark is after the following comments and blank lines."""
+        """Return where the node's last token ends. A block's own end mark lies after trailing comments and blank lines."""
         return self.end if self.flow or not self.inner else self.inner[-1].last()
 
 
 class Edited:
-    """The first document of a text, the one that Kubernetes' tools read. Raises ValueError for invalid YAML.
+    """Edits the first YAML document of a text, which is the one that Kubernetes' tools read. Raises ValueError for invalid YAML.
 
     The text must not start with a byte order mark, which libyaml's positions do not count. `decode_file` removes the mark.
     """
@@ -70,7 +70,10 @@ class Edited:
         self._root = _read(text)
 
     def get(self, *place: str | int) -> Any:
-        """The value: a text, a list, a dict, or None; other values include their tag, so that they never equal a text."""
+        """Return the value at the given path as a string, a list, a dict or None.
+
+        Other scalars include their tag, so that they never equal a string.
+        """
         node: _Node | None = self._root
         for step in place:
             node = node.inner[0] if node and node.kind == "alias" else node
@@ -90,7 +93,7 @@ class Edited:
         self._accept(before + gap + yaml_text(document) + after.lstrip(), lambda _: _said(document))
 
     def put(self, place: Place, value: Any) -> None:
-        """Set a value in an existing mapping, or as an item of a list, or after its last one.
+        """Set a value in an existing mapping, replace an item of a list, or append an item to a list.
 
         Raises ValueError, and changes nothing, if other values would change too, such as those of an alias.
         """
@@ -183,19 +186,19 @@ class Edited:
         return f"{self.text[:at]}\n{self._block(above, whole)}{self.text[at:]}"
 
     def _flow(self, whole: Any) -> str:
-        """Text between the brackets of a list or mapping; valid JSON in a JSON file."""
+        """Format the text between the brackets of a flow list or mapping. In a JSON file, the result is valid JSON."""
         if self._root is None or not self._root.flow:
             return yaml_line(whole)[1:-1]
         return re.sub(_ESCAPED, lambda found: f"\\u{ord(found[0]):04x}", json.dumps(whole, ensure_ascii=False))[1:-1]
 
     def _block(self, above: _Node, value: Any) -> str:
-        """Lines that begin in the column of the mapping's keys, or the list's dashes."""
+        """Format `value` as block lines, indented to the column of the keys or dashes of the parent `above`."""
         start = self._begin(above, 0)
         pad = " " * (start - self.text.rfind("\n", 0, start) - 1)
         return "\n".join(pad + line if line else line for line in yaml_text(value).rstrip("\n").split("\n"))
 
     def _begin(self, above: _Node, at: int) -> int:
-        """Start of an item: its dash in a block, its key in a mapping."""
+        """Return the offset at which an item starts: its dash in a block list, or its key in a mapping."""
         if above.kind == "map" or above.flow:
             return above.inner[at].start
         after = above.inner[at - 1].last() if at else above.start

@@ -40,7 +40,7 @@ _MEANING = (
 
 
 class NotReadable(ValueError):
-    """What is wrong, and where: line and column from 1. No value is repeated: it may be a Secret's."""
+    """A YAML error with its line and column, counted from 1. The message quotes no value, because it may belong to a Secret."""
 
     def __init__(self, why: str, line: int, column: int) -> None:
         super().__init__(why)
@@ -48,7 +48,7 @@ class NotReadable(ValueError):
 
 
 class TooLarge(NotReadable):
-    """Valid YAML, perhaps, but past a limit."""
+    """Raised if the input exceeds a size or depth limit, even though it may be valid YAML."""
 
 
 class Mark(Struct, frozen=True):
@@ -59,7 +59,10 @@ class Mark(Struct, frozen=True):
 
 
 class Node(Struct, eq=False):
-    """As PyYAML's nodes, in a third of the memory. `value`: a text, a list of nodes, or for a mapping a list of pairs."""
+    """A YAML node like PyYAML's, in a third of the memory.
+
+    `value` is a string, a list of nodes, or a list of pairs for a mapping.
+    """
 
     id: str
     tag: str
@@ -73,13 +76,13 @@ class Node(Struct, eq=False):
 
 
 class Budget(Struct):
-    """What has been read, by all texts that are in memory together. An alias counts as what it stands for."""
+    """Counts the values and characters read from all texts that are in memory together. An alias counts as its full expansion."""
 
     values: int = 0
     characters: int = 0
 
     def spend(self, values: int, characters: int, mark: Any) -> None:
-        """Raises TooLarge."""
+        """Add `values` and `characters` to the totals. Raises TooLarge if a total exceeds its limit."""
         self.values += values
         self.characters += characters
         if self.values > MAX_VALUES or self.characters > MAX_BYTES:
@@ -99,7 +102,7 @@ class Budget(Struct):
 
 
 class _Extent(Struct, frozen=True):
-    """What an alias adds."""
+    """The values, characters and depth of an anchored node, which each alias of that node adds to the document."""
 
     values: int
     characters: int
@@ -128,7 +131,7 @@ def decoded(text: bytes, errors: str = "strict") -> str:
 
 
 def nodes(text: str, budget: Budget | None = None) -> Iterator[Node]:
-    """The documents as nodes. Raises NotReadable."""
+    """Yield the root node of each YAML document in `text`. Raises NotReadable."""
     import yaml
 
     try:
@@ -140,7 +143,7 @@ def nodes(text: str, budget: Budget | None = None) -> Iterator[Node]:
 
 
 def _meant(error: Exception, text: str) -> NotReadable:
-    """The parser's finding in words of ours; its own may quote the line."""
+    """Convert a parser error to NotReadable with sloth's own wording, because the parser's message may quote the line."""
     from sloth.files.yaml_signs import explain_pasted_text
 
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
@@ -245,7 +248,7 @@ class Composer:
         return node
 
     def _deepen(self, depth: int, mark: Any) -> None:
-        """Note a part with that many levels in the innermost open node. Raises TooLarge."""
+        """Record that the innermost open collection has a child that is `depth` levels deep. Raises TooLarge."""
         if len(self._open) + depth > MAX_DEPTH:
             raise _too_deep(mark)
         if self._open:

@@ -1,4 +1,4 @@
-"""Detects common accidents in YAML files near the line where a parser stops, whose own message would be misleading."""
+"""Detects common paste and merge mistakes near the line at which a YAML parser fails, where the parser's message misleads."""
 
 from __future__ import annotations
 
@@ -21,6 +21,6 @@ _SIGNS = (
 
 
 def explain_pasted_text(text: str, line: int) -> tuple[str, str] | None:
-    """Description and solution if one of them is in that line (from 0) or the previous one."""
+    """Return the description and fix of a common mistake in line `line` (from 0) or the previous line, or None."""
     lines = "\n".join(text.split("\n")[max(0, line - 1) : line + 1])
     return next(((what, cure) for sign, what, cure in _SIGNS if sign.search(lines)), None)

@@ -36,7 +36,7 @@ def yaml_text(*documents: Any, width: int = 80) -> str:
 
 
 def write_editable(document: Any) -> str:
-    """YAML for a person to edit: several lines stay a block also with tabs, emoji or spaces at their ends."""
+    """Return YAML for a person to edit. Multi-line strings use block style even if they have tabs, emoji or trailing spaces."""
     import yaml
 
     text = yaml_text(document, width=_ENDLESS)
@@ -80,7 +80,7 @@ def _block_dumper() -> Any:
             return "|" if self.event.style == "|" and not self.simple_key_context else super().choose_scalar_style()
 
         def determine_block_hints(self, text: str) -> Any:
-            """Libyaml cannot guess the indentation before a tab, so it is stated, as before a space."""
+            """State the indentation before a leading tab, as before a leading space, because libyaml cannot guess it."""
             return super().determine_block_hints(text.replace("\t", " "))
 
     return Dumper

@@ -1,4 +1,4 @@
-"""As whom a client acts."""
+"""Defines the user on whose behalf a Kubernetes client acts."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class Actor:
 
     @property
     def is_owner(self) -> bool:
-        """Whether it acts with the credentials that this machine has."""
+        """Whether the actor uses this machine's own credentials, without a token or impersonation."""
         return self.token is None and self.acting_as is None
 
     def adapt(self, connection: Connection) -> Connection:
-        """Return the connection as this user."""
+        """Return a copy of `connection` that authenticates as this user."""
         if self.token is None:
             return replace(connection, acting_as=self.acting_as or connection.acting_as, author=self.name)
         # Only what says where the cluster is: a client certificate would win over the token.

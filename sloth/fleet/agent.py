@@ -1,4 +1,7 @@
-"""An agent looks after one cluster. `KubernetesAgent` is built in; packages add kinds in the entry-point group `sloth.agents`."""
+"""Defines agents, each of which checks and repairs one cluster.
+
+`KubernetesAgent` is built in, and packages add other kinds in the entry-point group `sloth.agents`.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,10 @@ from sloth.model.severity import Severity
 
 @dataclass(frozen=True)
 class ClusterAccess:
-    """What an agent is created with. `open()` lends a client; `check_health()` is that of the manager."""
+    """The argument from which an agent is created.
+
+    `open()` lends a client, and `check_health()` runs the manager's health check.
+    """
 
     cluster: ClusterInfo
     options: Options
@@ -29,39 +35,39 @@ class ClusterAccess:
 
 
 class Agent(Protocol):
-    """What every kind of agent has. Its class takes one argument, a `ClusterAccess`."""
+    """The interface of every kind of agent. An agent's class takes one argument, a `ClusterAccess`."""
 
     async def initialize(self) -> None:
-        """Get ready. The manager calls it once, before it returns the agent. Raises SlothError."""
+        """Prepare the agent. The manager calls this method once, before returning the agent. Raises SlothError."""
 
     async def health_check(self) -> Health:
-        """Report; a sick cluster is no exception."""
+        """Return the cluster's health. An unhealthy cluster is reported in the result, and raises no exception."""
 
     async def self_heal(self, *, dry_run: bool = False) -> list[Remedy]:
-        """Return what is wrong and what mends it. With `dry_run`, change nothing."""
+        """Repair the cluster, and return each problem with its fix. With `dry_run`, change nothing."""
 
     async def shutdown(self) -> None:
-        """Release what it holds. The manager calls it when the cluster is removed, and at its own end."""
+        """Release the agent's resources. The manager calls this method when the cluster is removed or the manager closes."""
 
 
 class KubernetesAgent:
-    """Works with every cluster through its API, and with one that sloth created also over SSH."""
+    """The built-in agent. It manages any cluster through the API, and a cluster that sloth created also over SSH."""
 
     def __init__(self, access: ClusterAccess) -> None:
         self.cluster, self._access = access.cluster, access
         self._healing = asyncio.Lock()
 
     async def initialize(self) -> None:
-        """Read the credentials. The cluster need not answer: an agent is needed most when it does not. Raises SlothError."""
+        """Read the credentials. The cluster may be unreachable, which is when an agent is needed most. Raises SlothError."""
         async with self._access.open():
             pass
 
     async def health_check(self) -> Health:
-        """A failed check evicts the cached client."""
+        """Return the cluster's health. A failed check evicts the cached client."""
         return await self._access.check_health()
 
     async def self_heal(self, *, dry_run: bool = False) -> list[Remedy]:
-        """Carry out the repairs that `spec.selfHeal` allows, and return those with all others. Raises SlothError."""
+        """Run the repairs that `spec.selfHeal` allows, and return both these and all other remedies. Raises SlothError."""
         async with self._healing:
             found: list[Remedy] = []
             if self.cluster.source == "record":

@@ -1,4 +1,4 @@
-"""Lists as far as a user may read them."""
+"""Lists Kubernetes objects and namespaces within the limits of a user's permissions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ PATIENCE = 5.0  # seconds after which an API server counts as down
 
 
 async def choose_namespace(client: AsyncClient, wanted: str) -> str:
-    """By default: all, if the user may list all pods, else their own. Fails quickly if the API server or etcd is down."""
+    """Return `wanted`, or by default all namespaces if the user may list all pods, or else the user's own namespace.
+
+    Fails quickly if the API server or etcd is down.
+    """
     try:
         await client.with_timeout(PATIENCE).page("pods", wanted or EVERYWHERE, limit=1)
     except ApiError as error:
@@ -24,7 +27,7 @@ async def choose_namespace(client: AsyncClient, wanted: str) -> str:
 async def read_allowed(
     client: AsyncClient, kind: str, namespace: str, unread: list[str], fields: str = "", *, labels: str = ""
 ) -> AsyncIterator[Object]:
-    """The objects of a kind; none if the user may not list them. Raises SlothError."""
+    """Yield the objects of a kind. If the user may not list the kind, yield nothing and add it to `unread`. Raises SlothError."""
     try:
         async for item in client.each(kind.partition(".")[0], namespace, labels=labels, fields=fields):
             yield item
@@ -35,7 +38,7 @@ async def read_allowed(
 
 
 async def find_own_namespaces(client: AsyncClient) -> list[str]:
-    """Return the namespaces that a user who may not list them is known to have. Raises SlothError."""
+    """Return the namespaces that a user is known to have, for a user who may not list namespaces. Raises SlothError."""
     words = (await client.who_am_i()).name.split(":")
     found = {words[2]} if words[:2] == ["system", "serviceaccount"] and len(words) == 4 else set()
     found.update(name for right in (await client.rights()).rights if "namespaces" in right.kinds for name in right.names)

@@ -1,4 +1,4 @@
-"""Clients that are kept for the next borrower: `sloth.kube.pool` for one event loop, by cluster and actor."""
+"""Caches Kubernetes clients by cluster and actor for reuse. This is the equivalent of `sloth.kube.pool` for one event loop."""
 
 from __future__ import annotations
 
@@ -37,8 +37,11 @@ class _Entry:
 
 
 class ClientCache:
-    """Evicts a client when it is older than `ttl`, the least recently used of more than `most`, failing, or its credentials
-    have changed; these are read again after `refresh` seconds. An evicted client is closed when its last borrower is done.
+    """A cache of Kubernetes clients.
+
+    A client is evicted if it is older than `ttl`, is the least recently used of more than `most` clients, keeps failing, or has
+    changed credentials. Credentials are read again after `refresh` seconds. An evicted client is closed when its last borrower is
+    done.
     """
 
     def __init__(self, audit_folder: Callable[[], Path], *, ttl: float, most: int, refresh: float) -> None:
@@ -50,7 +53,10 @@ class ClientCache:
 
     @asynccontextmanager
     async def lend(self, name: str, actor: Actor, connect: Callable[[], Connection]) -> AsyncIterator[AsyncClient]:
-        """`connect` may block. Raises what it raises, and SlothError if a member's identity is not proved."""
+        """Lend the actor's client for the cluster `name`. `connect` may block.
+
+        Raises the errors of `connect`, and SlothError if a member's identity is not proved.
+        """
         async with self._locks.setdefault((name, actor), asyncio.Lock()):
             entry = await self._take((name, actor), connect)
             entry.borrowers += 1
@@ -70,7 +76,7 @@ class ClientCache:
             self._evict(key)
 
     async def close(self) -> None:
-        """Evict all. The cache may be used again."""
+        """Evict and close all clients. The cache can be used again afterwards."""
         for key in list(self._entries):
             self._evict(key)
         await self._finish_closing()
@@ -114,7 +120,7 @@ class ClientCache:
                 self._unused.append(entry.client)
 
     def _start_closing(self) -> None:
-        """In tasks of their own, so that a borrower that is cancelled leaves no client half closed."""
+        """Close each unused client in a separate task, so that a cancelled borrower leaves no client half closed."""
         while self._unused:
             task = asyncio.create_task(self._unused.pop().close())
             self._closing.add(task)

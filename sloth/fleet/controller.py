@@ -152,7 +152,7 @@ class _ReportingInformer(AsyncInformer):
         self._report(old, event)
 
     async def wait_for_failure(self) -> None:
-        """Raise what ends the watch."""
+        """Wait until the watch ends, and raise the error that ended the watch."""
         if self._task:
             await asyncio.wait([self._task])
         if self.failure:
@@ -167,7 +167,7 @@ def _find_owner_key(item: Object, resource: Resource) -> str:
 
 
 async def _follow(informer: AsyncInformer, find_keys: FindKeys, add: Callable[[str], None], add_all: Callable[[], None]) -> None:
-    """Add the keys that each changed object concerns, and those that it concerned before."""
+    """Enqueue the keys that each changed object refers to now, and the keys that the object referred to before."""
     changes = informer.subscribe()
     concerned: dict[str, set[str]] = {}
     while True:
@@ -207,7 +207,7 @@ async def _repeat(call: Callable[[], None], seconds: float) -> None:
 
 
 async def _run_together(works: Iterable[Awaitable[None]]) -> None:
-    """Like a TaskGroup, but the first error is raised as it is, so that `except SlothError` catches it."""
+    """Run `works` concurrently like a TaskGroup, but raise the first error unwrapped, so that `except SlothError` catches it."""
     tasks = [asyncio.ensure_future(each) for each in works]
     try:
         await asyncio.gather(*tasks)

@@ -1,4 +1,4 @@
-"""Leader election by a Lease, with the protocol of client-go (tools/leaderelection), so that both can share one."""
+"""Elects a leader with a Kubernetes Lease. The protocol is client-go's (tools/leaderelection), so both can share a Lease."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class LeaderElection:
             return await self._lead(work, await self._wait_for_lease())
 
     async def _wait_for_lease(self) -> float:
-        """Return when the successful attempt began."""
+        """Wait until this candidate holds the Lease, and return the time at which the successful attempt began."""
         try:
             while not (renewed := await self._try_to_lead(time.monotonic() + self._deadline, first=True)):
                 await asyncio.sleep(self._period * (1 + random.random() * _JITTER))  # noqa: S311
@@ -87,7 +87,7 @@ class LeaderElection:
             await self._release()
 
     async def _try_to_lead(self, until: float, *, first: bool = False) -> float:
-        """Return when the attempt began if it succeeded, else 0."""
+        """Try once to acquire or renew the Lease. Return the time at which the attempt began, or 0 if the attempt failed."""
         began = time.monotonic()
         try:
             async with asyncio.timeout(until - began):
@@ -120,7 +120,7 @@ class LeaderElection:
         return True
 
     async def _release(self) -> None:
-        """If this fails, the Lease runs out."""
+        """Release the Lease if this candidate holds it. If the release fails, the Lease expires by itself."""
         with suppress(SlothError, TimeoutError):
             async with asyncio.timeout(self._period):
                 lease = await self._read()

@@ -1,4 +1,4 @@
-"""Hints for clusters that sloth did not create. `sloth status` and `sloth kubeconfig` need a record, so they cannot help."""
+"""Hints for clusters that sloth did not create. `sloth status` and `sloth kubeconfig` need a state, so they cannot help."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether a cluster is healthy, as far as its API tells in three requests. `sloth health` looks much deeper."""
+"""Checks a cluster's basic health with three API requests. `sloth health` checks much more."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.model.words import pluralize
 
 @dataclass(frozen=True)
 class NodeHealth:
-    """One node."""
+    """The readiness of one node, and whether the node is cordoned."""
 
     name: str
     ready: bool
@@ -22,7 +22,10 @@ class NodeHealth:
 
 @dataclass(frozen=True)
 class Health:
-    """`error` is set if the API cannot be used. `nodes` is None then, and for a user who may not list them."""
+    """The result of a health check. `error` is set if the API cannot be used.
+
+    `nodes` is None in that case, and for a user who may not list nodes.
+    """
 
     version: str = ""
     nodes: tuple[NodeHealth, ...] | None = None
@@ -30,12 +33,12 @@ class Health:
 
     @property
     def healthy(self) -> bool:
-        """The API server is ready, and so is every node that can be seen."""
+        """Whether the API server and every visible node are ready."""
         return self.error is None and all(node.ready for node in self.nodes or ())
 
     @property
     def summary(self) -> str:
-        """In words."""
+        """A short description of the health, such as `healthy` or `work-1 is not ready`."""
         if self.error:
             return self.error.summary
         sick = [node.name for node in self.nodes or () if not node.ready]
@@ -45,7 +48,10 @@ class Health:
 
 
 async def read_health(client: AsyncClient) -> Health:
-    """Raises SlothError if the API server does not answer, is not ready, or rejects the credentials."""
+    """Read the cluster's version and the readiness of its API server and nodes.
+
+    Raises SlothError if the API server is unreachable, is not ready, or rejects the credentials.
+    """
     version = await client.version()
     answer = await client.send(Request("GET", "/readyz", what="get /readyz"))
     if answer.status >= 500:

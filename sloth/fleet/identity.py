@@ -1,4 +1,4 @@
-"""Proves that the API server takes a member's client for that member.
+"""Verifies that the API server identifies a team member's client as that member.
 
 An access proxy may drop `Impersonate-*` headers or replace a token. The member would then have the proxy's rights.
 """
@@ -25,7 +25,10 @@ _RESERVED = ("system:", "kubeadm:")
 
 
 class IdentityProof:
-    """The proof for one client. As that client's observer, it lets no other request pass without a proof."""
+    """Verifies the identity of one client.
+
+    As the client's observer, this object blocks all other requests until that succeeds.
+    """
 
     def __init__(self, actor: Actor) -> None:
         self._actor = actor
@@ -34,7 +37,7 @@ class IdentityProof:
 
     @asynccontextmanager
     async def hold(self, client: AsyncClient) -> AsyncIterator[None]:
-        """Prove the identity, and again while the block runs: a watch reconnects for hours. Raises SlothError."""
+        """Verify the identity now and periodically during the block, because a watch reconnects for hours. Raises SlothError."""
         await self._renew(client)
         renewing = asyncio.create_task(self._keep_renewing(client))
         try:
@@ -85,12 +88,12 @@ class IdentityProof:
 
 
 def needs_proof(actor: Actor) -> bool:
-    """Whether the actor claims to be somebody. A token without a name is just a credential of this machine's user."""
+    """Return whether the actor claims a specific identity. A token without a name is only a credential of this machine's user."""
     return bool(actor.name) if actor.token else actor.acting_as is not None
 
 
 def find_mismatch(actor: Actor, name: str, groups: Sequence[str]) -> str:
-    """Say how the user that the cluster sees is another than the actor, or more; nothing if it is the actor."""
+    """Describe how the user that the cluster sees differs from the actor or has extra groups. Returns "" if both match."""
     added = [group for group in groups if not _is_automatic(group, name)]
     if actor.acting_as and not actor.token:
         is_same = name == actor.acting_as.user
@@ -112,7 +115,7 @@ def _is_automatic(group: str, name: str) -> bool:
 
 
 def _may_come_from(claims: dict[str, Any], group: str, name: str) -> bool:
-    """Whether the token can be the reason for this group."""
+    """Return whether the token's claims can explain the user's membership in `group`."""
     if group.startswith(_RESERVED):
         return group in _list_texts(claims)
     # A prefix shows that the token was read, and a cluster maps its groups as it likes. A bare name may be a proxy's own.
@@ -130,7 +133,10 @@ def _list_texts(claim: object) -> list[str]:
 
 
 def _is_named_by(claims: dict[str, Any], name: str, member: str) -> bool:
-    """Whether it is the token's subject or address: clusters that trust one provider can differ in their prefixes."""
+    """Return whether `name` is the token's subject or email address.
+
+    Clusters that trust the same identity provider can use different prefixes.
+    """
     if name.startswith(_RESERVED):
         return name.startswith(_ACCOUNT) and name == claims.get("sub")
     email = str(claims.get("email"))
@@ -142,7 +148,7 @@ def _is_named_by(claims: dict[str, Any], name: str, member: str) -> bool:
 
 
 def _read_claims(token: str) -> dict[str, Any]:
-    """Return the claims of a JWT, whose signature was checked at the log-in; of another token, none."""
+    """Return the claims of a JWT, whose signature was checked at login. Returns no claims for any other kind of token."""
     try:
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))
     except (IndexError, ValueError):

@@ -61,12 +61,12 @@ class ClusterManager:
         await self.close()
 
     def register(self, name: str, connection: Connection) -> None:
-        """Know a cluster for the life of this manager, in place of one that was registered under this name."""
+        """Register a connection for the lifetime of this manager, replacing any connection registered under the same name."""
         self._registered[name] = connection
         self._forget(name)
 
     def require_store(self) -> None:
-        """Raises UsageError unless stored connections are among the sources."""
+        """Check that stored connections are among the manager's sources. Raises UsageError."""
         if "stored" not in self.sources:
             raise UsageError("fleet/not-stored", "stored connections are not in use here", hint="sloth kube clusters add --help")
 
@@ -99,7 +99,7 @@ class ClusterManager:
             self._current = ""
 
     async def survey(self, *, fresh: bool = False) -> Listing:
-        """All clusters, and the errors of the sources that cannot be read."""
+        """Return all clusters, and the errors of the sources that cannot be read."""
         oldest = max(self._changed, time.monotonic() - (0 if fresh else self._refresh))
         if self._listing is None or self._listing[0] <= oldest:
             async with self._reading:
@@ -111,11 +111,11 @@ class ClusterManager:
         return self._listing[1]
 
     async def list(self, *, fresh: bool = False) -> builtins.list[ClusterInfo]:
-        """All clusters. No cluster is asked."""
+        """List all known clusters, without contacting any cluster."""
         return [*(await self.survey(fresh=fresh)).clusters]
 
     async def find(self, name: str = "", actor: Actor = OWNER) -> ClusterInfo:
-        """The cluster with this name or id; without one, the current cluster, or else the only one. Raises UsageError."""
+        """Return the cluster with this name or ID. Without a name, return the current or only cluster. Raises UsageError."""
         name = name or self._current
         # It may be new, unless the actor's clusters are fixed: then a wrong name must not cost a listing of a bucket.
         for fresh in (False, actor.clusters is None):
@@ -135,7 +135,7 @@ class ClusterManager:
         return self._current
 
     async def switch(self, name: str) -> ClusterInfo:
-        """Choose the cluster of all calls that name none. No file is changed. Raises UsageError."""
+        """Set the default cluster for calls that name no cluster. No file is changed. Raises UsageError."""
         cluster = await self.find(name)
         self._current = cluster.name
         return cluster
@@ -152,7 +152,10 @@ class ClusterManager:
                 raise
 
     async def check_health(self, name: str = "", actor: Actor = OWNER, *, timeout: float = 10) -> Health:
-        """Ask the cluster's API. If that fails, the actor's client is evicted. Raises UsageError for an unknown name only."""
+        """Check the cluster's health through its API. If the check fails, the actor's client is evicted.
+
+        Raises UsageError only for an unknown name.
+        """
         cluster = await self.find(name, actor)
         try:
             async with asyncio.timeout(timeout), self.open(cluster.name, actor) as client:
@@ -168,7 +171,7 @@ class ClusterManager:
         return Health(error=error)
 
     async def agent(self, name: str = "", kind: str = "kubernetes") -> Agent:
-        """The cluster's agent of that kind, initialized. Raises SlothError."""
+        """Return the cluster's initialized agent of the given `kind`. Raises SlothError."""
         cluster = await self.find(name)
         key = cluster.name, kind
         if key not in self._agents:
@@ -187,7 +190,7 @@ class ClusterManager:
         return self._agents[key]
 
     async def close(self) -> None:
-        """Shut all agents down, and close all clients: a borrowed one when it is given back."""
+        """Shut down all agents and close all clients. A borrowed client is closed when it is returned."""
         async with AsyncExitStack() as stack:
             stack.push_async_callback(self._clients.close)
             while self._agents:

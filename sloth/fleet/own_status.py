@@ -1,4 +1,4 @@
-"""Tells the status that `reconcile` wrote from the status that others wrote.
+"""Distinguishes status changes that a controller's own `reconcile` wrote from status changes by other writers.
 
 Field managers cannot: all programs that use this client have the same one by default.
 """
@@ -21,7 +21,7 @@ _MAX_WRITES = 100  # remembered for one object until the watch brings them
 
 
 class OwnStatusFilter:
-    """Calls `wake` with the key of each changed object, unless its own reconcile has changed only its status."""
+    """Calls `wake` with the key of each changed object, unless the only change is a status that `reconcile` itself wrote."""
 
     def __init__(self, wake: Callable[[str], None]) -> None:
         self._wake = wake
@@ -29,7 +29,10 @@ class OwnStatusFilter:
         self._postponed: dict[str, list[tuple[Object | None, Event]]] = {}  # by the keys that are being reconciled
 
     def take(self, old: Object | None, event: Event) -> None:
-        """Judge one change. Changes must not be merged, or an own one would hide that of another writer."""
+        """Process one watch event.
+
+        Events must not be merged, or the controller's own change would hide another writer's change.
+        """
         new, key = event.object, key_of(event.object)
         if key in self._postponed:  # the watch can be quicker than the answer to the write
             self._postponed[key].append((old, event))
@@ -75,7 +78,10 @@ def _without_status(item: Object) -> Object:
 
 
 def _changes_status(sent: Any, old: Object) -> bool:
-    """Tell whether a write asks for another status. One that does not is answered with the last writer's version."""
+    """Return whether a write requests a status that differs from `old`.
+
+    For a write that changes nothing, the server responds with the previous writer's version.
+    """
     if isinstance(sent, list):  # a JSON patch
         steps = [step for step in sent if step["op"] != "test" and step["path"].startswith("/status")]
         return any(_follow_pointer(old, step["path"]) != step.get("value") for step in steps)

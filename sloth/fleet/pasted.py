@@ -1,4 +1,4 @@
-"""Connections from text that somebody typed or pasted. They may name no program and no file of this machine."""
+"""Builds cluster connections from typed or pasted text. The text must not refer to a program or a file on this machine."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 
 def read_address(server: str, token: str, ca: str = "") -> Connection:
-    """`ca` is PEM; without it, the system's authorities are trusted. Raises UsageError."""
+    """Build a connection from a server URL and a token. `ca` is PEM, and defaults to the system's CAs. Raises UsageError."""
     authority = pem.certificates(ca.encode("utf-8", "replace"))
     if ca.strip() and not authority:
         raise _refuse("the certificate authority is not PEM", "paste it with its line `-----BEGIN CERTIFICATE-----`")
@@ -29,7 +29,10 @@ def read_address(server: str, token: str, ca: str = "") -> Connection:
 
 
 def read_kubeconfig(text: str, context: str = "") -> Connection:
-    """The named context, else the current or only one. Raises UsageError, KubernetesError."""
+    """Build a connection from a kubeconfig's `context`, or else its current or only context.
+
+    Raises UsageError or KubernetesError.
+    """
     data = text.encode("utf-8", "replace")
     try:
         next(go_yaml.nodes(go_yaml.decoded(data)), None)  # for advice that fits pasted text

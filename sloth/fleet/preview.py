@@ -1,4 +1,4 @@
-"""The plans of different verbs in one form, for the page and the assistant."""
+"""Converts the plans of different commands into one form for the web UI and the assistant."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class PlanRow:
 
 @dataclass(frozen=True, kw_only=True)
 class PlanView:
-    """What a confirmation would do."""
+    """A command's plan as shown to the user: what would happen after a confirmation."""
 
     summary: str
     sections: dict[str, list[PlanRow]]

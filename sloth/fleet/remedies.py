@@ -1,4 +1,4 @@
-"""What is wrong with a cluster, and the command that mends it: from the diagnosis of `sloth recover`, and from the API."""
+"""Finds a cluster's problems and the commands that fix them, from the diagnosis of `sloth recover` and from the API."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from sloth.runtime.restart import restart_after_catch_up
 
 @dataclass(frozen=True)
 class Remedy:
-    """One problem. `target` is a node, `namespace/name`, or empty for the cluster; `command` mends or explains it.
+    """One problem. `target` is a node, `namespace/name`, or empty for the cluster; `command` fixes or explains the problem.
 
     `allowed`: the spec lets an agent repair it. `done`: it did, and the problem has gone.
     `finding` is the same as `sloth health` would give it, with severity and evidence.
@@ -39,7 +39,7 @@ class Remedy:
 
 
 def build_remedy(finding: Finding, kind: str = "") -> Remedy:
-    """Return a finding under the released names. `kind` is given where it differs from the code."""
+    """Convert a finding to a Remedy, which has the released field names. Pass `kind` if it differs from the finding's code."""
     return Remedy(kind or finding.code, finding.subject, finding.summary, finding.hint, finding=finding)
 
 
@@ -65,12 +65,12 @@ def repair_nodes(options: Options, *, dry_run: bool) -> list[Remedy]:
 
 
 def _name_cluster(command: str, options: Options) -> str:
-    """`up` works from the spec file only."""
+    """Append `--cluster` to a command, except to `sloth up`, which works only from the spec file."""
     return command if command.startswith("sloth up") else f"{command} --cluster {options.cluster}"
 
 
 def find_node_remedies(cluster: ClusterInfo, health: Health, explained: Collection[str]) -> list[Remedy]:
-    """Of the API server and of nodes, except those that are `explained` already."""
+    """Return remedies for an unavailable API server and for nodes that are not ready, except nodes that are `explained`."""
     if health.error:
         return [report_remedy(Severity.CRITICAL, "api-unavailable", "", health.error.summary, health.error.hint)]
     return [
@@ -87,7 +87,7 @@ def find_node_remedies(cluster: ClusterInfo, health: Health, explained: Collecti
 
 
 async def find_workload_remedies(cluster: ClusterInfo, client: AsyncClient) -> list[Remedy]:
-    """Rollouts past their deadline, and pods that cannot start. Only people decide about these. Raises SlothError."""
+    """Return remedies for overdue rollouts and pods that cannot start. Only people decide on these. Raises SlothError."""
     found = []
     for item in await _list_visible(client, "deployments"):
         meta = item["metadata"]
@@ -113,7 +113,7 @@ async def find_workload_remedies(cluster: ClusterInfo, client: AsyncClient) -> l
 
 
 async def _list_visible(client: AsyncClient, kind: str) -> list[Object]:
-    """In all namespaces, or for a user without that right in their own."""
+    """List the objects in all namespaces, or in the user's own namespace if the user lacks that permission."""
     try:
         return await client.list(kind, EVERYWHERE)
     except ApiError as error:

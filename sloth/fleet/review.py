@@ -1,4 +1,4 @@
-"""RBAC judges sloth's own verbs, too: they are reviewed as kinds of the group `sloth.dev`, which need not exist."""
+"""Authorizes sloth's own operations with RBAC. They are reviewed as kinds of the API group `sloth.dev`, which need not exist."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ Subject = Literal["addons", "audit", "backups", "clusters", "health", "nodes", "
 
 
 async def is_allowed(actor: Actor, client: AsyncClient, verb: str, subject: str) -> bool:
-    """The owner is not reviewed: they can run the command anyway, and must get on while the API server is down."""
+    """Return whether RBAC allows the actor `verb` on `subject`.
+
+    The owner is not reviewed, because the owner can run the command anyway and must be able to work while the API server is down.
+    """
     if actor.is_owner:
         return True
     spec = {"resourceAttributes": {"group": GROUP, "resource": subject, "verb": verb}}
@@ -22,7 +25,7 @@ async def is_allowed(actor: Actor, client: AsyncClient, verb: str, subject: str)
 
 
 async def require(actor: Actor, client: AsyncClient, verb: str, subject: str) -> None:
-    """Raises SlothError."""
+    """Refuse an actor whom RBAC does not allow `verb` on `subject`. Raises SlothError."""
     if not await is_allowed(actor, client, verb, subject):
         hint = f"ask an administrator for a ClusterRole with the verb {verb} on {subject}.{GROUP}"
         raise UsageError("web/forbidden", f"{actor.name} may not {verb} {subject}", hint=hint)

@@ -1,4 +1,4 @@
-"""One cluster, as one user sees it."""
+"""Defines the scope of a request: one cluster, its client, and the user who acts on it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Scope:
-    """`options` name the cluster for sloth's operations. `namespace` is where names without one are looked for first."""
+    """A cluster and its user. `options` name the cluster for operations; unqualified names are sought in `namespace` first."""
 
     cluster: ClusterInfo
     client: AsyncClient
@@ -31,13 +31,13 @@ class Scope:
 
     @property
     def reaches_nodes(self) -> bool:
-        """Whether record, spec and SSH may be used: sloth created the cluster, and the user has this machine's credentials."""
+        """Whether state, spec and SSH may be used: sloth created the cluster, and the user has this machine's credentials."""
         return self.cluster.source == "record" and self.actor.is_owner
 
 
 @asynccontextmanager
 async def open_scope(clusters: ClusterManager, name: str, actor: Actor = OWNER, namespace: str = "") -> AsyncIterator[Scope]:
-    """Raises SlothError."""
+    """Find the cluster `name`, connect to it as `actor`, and yield the scope. Raises SlothError."""
     cluster = await clusters.find(name, actor)
     options = replace(clusters.options, cluster=cluster.name_in_source) if cluster.source == "record" else clusters.options
     async with clusters.open(cluster.name, actor) as client:
@@ -46,6 +46,6 @@ async def open_scope(clusters: ClusterManager, name: str, actor: Actor = OWNER, 
 
 @asynccontextmanager
 async def open_only(options: Options, source: Source, name: str, namespace: str = "") -> AsyncIterator[Scope]:
-    """The owner's scope of one cluster, without reading other sources. Raises SlothError."""
+    """Yield the owner's scope of one cluster, without reading other sources. Raises SlothError."""
     async with ClusterManager(options, sources=[source]) as clusters, open_scope(clusters, name, namespace=namespace) as scope:
         yield scope

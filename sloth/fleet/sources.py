@@ -1,4 +1,4 @@
-"""Where clusters are known from, and the connection to each. Everything here reads files or buckets, so it blocks."""
+"""Lists the known clusters by source, and loads their connections. Everything here reads files or buckets, so it blocks."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SOURCES: tuple[Source, ...] = ("record", "stored", "in-cluster", "context")
 
 @dataclass(frozen=True)
 class ClusterInfo:
-    """A cluster's name, and where it is known from. Only a `record` has nodes that sloth can operate.
+    """A cluster's name and source. sloth can operate the nodes only of a cluster whose source is `record`.
 
     If two sources use one name, the later one is listed as `shop (context)`; `renamed_from` is then `shop`.
     """
@@ -40,13 +40,13 @@ class ClusterInfo:
 
     @property
     def id(self) -> str:
-        """The name as one segment of a URL: contexts of EKS have `/` in theirs."""
+        """The name as one URL segment. The names of EKS contexts contain `/`, so they cannot be used directly."""
         plain = re.sub(r"[^A-Za-z0-9_@-]+", "-", self.name)
         return plain if plain == self.name else f"{plain[-40:]}-{hashlib.sha256(self.name.encode()).hexdigest()[:8]}"
 
     @property
     def name_in_source(self) -> str:
-        """The name of its record, stored connection or context."""
+        """The cluster's name in its state, stored connection or context."""
         return self.renamed_from or self.name
 
 
@@ -59,7 +59,7 @@ class Listing:
 
 
 def list_clusters(options: Options, sources: Collection[Source], registered: Mapping[str, Connection]) -> Listing:
-    """Read every source on its own, so that a broken one hides no other."""
+    """List the clusters of all `sources`. Each source is read separately, so that a broken source hides no other."""
     problems: list[SlothError] = []
     readers: dict[Source, Callable[[], Collection[str]]] = {
         "record": lambda: Fleet(options).managed,
@@ -117,7 +117,10 @@ def _load_kubeconfig(problems: list[SlothError]) -> kubeconfig.Kubeconfig:
 
 
 def _is_same_cluster(options: Options, one: ClusterInfo, other: ClusterInfo, registered: Mapping[str, Connection]) -> bool:
-    """By its authority if it has one of its own: the address in a merged context may be outdated. Unknown counts as no."""
+    """Return whether two entries are the same cluster; False if that is unknown.
+
+    A cluster with its own CA is compared by the CA, because the address in a merged context may be outdated.
+    """
     try:
         first, second = connect(options, one, registered), connect(options, other, registered)
     except SlothError:

@@ -1,4 +1,4 @@
-"""The spec that an operation works from: its files if they are known, their edits that are not applied, and its addons."""
+"""Finds the spec for an operation: the spec's files if they are known, their unapplied edits, and the spec's addons."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _QUOTING = ("config/syntax", "config/tab", "config/tag", "config/number")
 
 @dataclass(frozen=True)
 class Source:
-    """Where a command gets its spec. Without `place` that is the record."""
+    """The source of a command's spec: the files at `place`, or the state if `place` is None."""
 
     record: Record
     place: SpecPlace | None = None
@@ -38,7 +38,7 @@ class Source:
 
     @property
     def spec(self) -> Loaded:
-        """The spec of a source for which the file was needed."""
+        """The loaded spec. Available only if the operation required the spec's file."""
         assert self.loaded  # noqa: S101  `choose_source` has refused otherwise
         return self.loaded
 
@@ -50,14 +50,14 @@ class Source:
 
     @property
     def basis(self) -> str:
-        """Changes whenever a plan may have become untrue through the spec or another run."""
+        """A digest that changes whenever a spec edit or another run may have made a plan stale."""
         values = spec_digests(self.loaded.raw) if self.loaded else {}
         return hashlib.sha256(json.dumps([self.record.revision, values], sort_keys=True).encode()).hexdigest()
 
 
 @dataclass(frozen=True)
 class Change:
-    """A verb's change of the spec. Only the preview gets `overlay`, because the verb's command edits the file itself."""
+    """An operation's change of the spec. Only the preview uses `overlay`, because the command edits the file itself."""
 
     overlay: Mapping[str, Any] = field(default_factory=dict)
     edited: Loaded | None = None  # the spec after the command
@@ -65,7 +65,7 @@ class Change:
 
 
 def find_spec(options: Options, cluster: str) -> tuple[SpecPlace, Loaded] | None:
-    """The spec of the options, else the one that was last applied, else the nearest. Raises ConfigError for the first two."""
+    """Find the spec in the options, else the last applied spec, else the nearest. Raises ConfigError for the first two."""
     try:
         return _search_spec(options, cluster)
     except ConfigError as error:
@@ -92,7 +92,10 @@ def _search_spec(options: Options, cluster: str) -> tuple[SpecPlace, Loaded] | N
 
 
 def choose_source(options: Options, cluster: str, need: Need) -> Source:
-    """A verb that works without the file never gets edits of it that nobody has seen in a plan. Raises SlothError."""
+    """Choose the spec for an operation. Raises SlothError.
+
+    An operation that works without the file never gets edits of the file that nobody has seen in a plan.
+    """
     record = state_of(options, cluster).load() or Record(cluster=cluster)
     if need == "optional":
         with suppress(SlothError):
@@ -117,7 +120,7 @@ def choose_source(options: Options, cluster: str, need: Need) -> Source:
 
 
 def list_edits(loaded: Loaded, record: Record) -> list[str]:
-    """Paths of the fields in which the file differs from what was applied."""
+    """List the paths of the fields in which the spec's file differs from the applied spec."""
     if not record.document:
         return []
     now, then = spec_digests(loaded.raw), spec_digests(from_document(record.document).raw)
@@ -129,7 +132,7 @@ def list_addons(raw: Mapping[str, Any]) -> list[dict[str, Any]]:
 
 
 def write_edit(options: Options, cluster: str, edit: Edit, verb: str) -> None:
-    """Under the cluster's lock, so that the file stays as it is if another run is at work. Raises SlothError."""
+    """Write an edit under the cluster's lock, so that the file stays unchanged during another run. Raises SlothError."""
     state = state_of(options, cluster)
     state.lock(verb)
     try:

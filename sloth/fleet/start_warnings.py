@@ -1,4 +1,4 @@
-"""Warnings that belong to an ordinary start, such as a probe that failed before its program listened."""
+"""Filters out warning events that are normal at startup, such as a probe that failed before its program listened."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _Identity = tuple[str, ...]
 
 
 async def drop_start_warnings(client: AsyncClient, warnings: list[Object]) -> list[Object]:
-    """Leave out what pods and nodes reported at their start, if they got ready soon and without a restart."""
+    """Remove the startup warnings of pods and nodes that became ready soon and without a restart."""
     newest_first = dict.fromkeys(_identify(warning) for warning in reversed(in_order(warnings)))
     wanted = [identity for identity in newest_first if identity[0] in ("Pod", "Node")][:_MOST_OBJECTS]
     items = dict(zip(wanted, await asyncio.gather(*(_read(client, *identity) for identity in wanted)), strict=True))

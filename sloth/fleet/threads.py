@@ -1,4 +1,4 @@
-"""Blocking work on nodes, for code with an event loop."""
+"""Runs blocking work on nodes from asynchronous code."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 async def run_detached(work: Callable[[], T], name: str = "detached") -> T:
-    """In a daemon thread: the program's end must not wait for nodes that do not answer."""
+    """Run `work` in a daemon thread, so that the program can exit without waiting for unreachable nodes."""
     result: Future[T] = Future()
     result.set_running_or_notify_cancel()
 

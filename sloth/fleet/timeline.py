@@ -1,4 +1,4 @@
-"""What changed: the audit log, the journal, rollouts and events on one time line."""
+"""Merges the audit log, the operation log, rollouts and events into one timeline of changes."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def refer(key: Key) -> Reference:
 
 
 async def read_changes(scope: Scope) -> list[Change]:
-    """Newest first, as far as the user may see them; of the scope's namespace, if it has one. Raises SlothError."""
+    """List the changes that the user may see, newest first, limited to the scope's namespace if it has one. Raises SlothError."""
     namespace = await choose_namespace(scope.client, scope.namespace)
     found = await read_cluster(scope.client, namespace) + await read_deploys(scope.client, namespace)
     found += await read_audit(scope)
@@ -96,7 +96,7 @@ async def read_changes(scope: Scope) -> list[Change]:
 
 
 async def read_audit(scope: Scope) -> list[Change]:
-    """Without the right to the audit log, a user sees their own entries."""
+    """List the changes in the audit log. Users without permission for the audit log see only their own entries."""
     everybody = await review.is_allowed(scope.actor, scope.client, "list", "audit")
     calls = (
         each
@@ -114,7 +114,7 @@ async def may_list_runs(scope: Scope) -> bool:
 
 
 def read_journal(scope: Scope, known: Sequence[tuple[datetime, datetime | None]]) -> list[Change]:
-    """Runs of the command line, but not those that began between the start and the end of a `known` one."""
+    """List the command-line runs in the operation log, except runs that began within one of the `known` time ranges."""
     return choose_newest(_describe_journal(cluster_dir(data_dir(scope.options.state_dir), scope.cluster.name), known))
 
 
@@ -159,7 +159,7 @@ def _describe_deploys(item: Object) -> Iterator[Change]:
 
 
 def _describe_rollouts(key: Key, history: list[_Revision]) -> Iterator[Change]:
-    """A rollback creates nothing, so Kubernetes keeps no time of it: the audit log has it."""
+    """Yield a change for each revision. Kubernetes keeps no time for a rollback, which creates nothing; the audit log has it."""
     by_number = {number: revision.images for revision in history for number in revision.numbers}
     for at, numbers, now, cause in history:
         pairs, number = zip(by_number.get(numbers[0] - 1, ()), now, strict=False), numbers[-1]
@@ -177,7 +177,7 @@ def _compare_images(old: str, new: str) -> str:
 
 
 async def _describe_events(client: AsyncClient, events: list[Object]) -> list[Change]:
-    """The latest of each object and reason."""
+    """Return the latest event of each object and reason as a change."""
     kinds = {(each.group, each.kind): each.full_name for each in await client.resources(fresh=False)} if events else {}
     latest: dict[tuple[Key, str], Change] = {}
     for event in events:
@@ -200,7 +200,7 @@ async def _describe_events(client: AsyncClient, events: list[Object]) -> list[Ch
 
 
 def _describe_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
-    """The calls of one plan are one change, and so are repeated calls within a minute."""
+    """Group audited API calls into changes. The calls of one plan form one change, as do repeated calls within a minute."""
     groups: dict[tuple[object, ...], list[dict[str, Any]]] = defaultdict(list)
     for call in calls:
         if call.get("probe"):

@@ -1,4 +1,4 @@
-"""A queue of keys for controllers, with the promises of client-go's util/workqueue."""
+"""A queue of keys for controllers, with the same guarantees as client-go's util/workqueue."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import Counter
 
 
 class WorkQueue:
-    """A key waits once, however often it is added, and no two workers have it at the same time.
+    """A queue that holds a key once, however often it is added, and never gives a key to two workers at the same time.
 
     `retry` waits `first_delay` seconds, and twice as long after each further failure, up to `longest_delay`.
     """
@@ -21,14 +21,14 @@ class WorkQueue:
         self._timers: dict[str, asyncio.TimerHandle] = {}
 
     def add(self, key: str) -> None:
-        """A key that a worker has comes again after `done`."""
+        """Queue a key. A key that a worker is processing is queued again after `done`."""
         if key not in self._dirty:
             self._dirty.add(key)
             if key not in self._taken:
                 self._ready.put_nowait(key)
 
     def add_after(self, key: str, seconds: float) -> None:
-        """Of several delays for one key, the earliest counts."""
+        """Queue a key after `seconds`. If a key has several delays, the earliest applies."""
         loop, timer = asyncio.get_running_loop(), self._timers.get(key)
         if timer and timer.when() <= loop.time() + seconds:
             return
@@ -44,18 +44,18 @@ class WorkQueue:
         return seconds
 
     def forget(self, key: str) -> None:
-        """Start its back-off from the beginning."""
+        """Reset the back-off of a key."""
         self._failures.pop(key, None)
 
     async def take(self) -> str:
-        """Wait for a key. Call `done` for it."""
+        """Wait for the next key, and return it. The caller must call `done` after processing the key."""
         key = await self._ready.get()
         self._dirty.remove(key)
         self._taken.add(key)
         return key
 
     def done(self, key: str) -> None:
-        """The worker has finished with it."""
+        """Mark a key as processed by its worker."""
         self._taken.discard(key)
         if key in self._dirty:
             self._ready.put_nowait(key)

@@ -1,4 +1,4 @@
-"""A user's checkout. Nothing here writes to it: not to its files, index, objects or branches."""
+"""Reads a user's Git checkout. Nothing here writes to the checkout's files, index, objects or branches."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ _LOGIN = r"^(core\.sshcommand$|ssh\.|credential\.|http\.)"
 
 @dataclass(frozen=True)
 class Checkout:
-    """All methods raise SlothError."""
+    """A user's Git checkout. All methods raise SlothError."""
 
     root: Path
 
     def find_address(self) -> str:
-        """The address of `origin` or of its only remote; without a remote, its own folder."""
+        """Return the URL of `origin` or of the only remote. Without a remote, return the checkout's own directory."""
         names = run_git(self.root, "remote").split()
         if not names:
             return str(self.root)
@@ -32,7 +32,10 @@ class Checkout:
         return address if ":" in address.partition("/")[0] else str((self.root / Path(address).expanduser()).resolve())
 
     def read_login_settings(self) -> dict[str, str]:
-        """How Git reaches hosts from here. People set a key for one checkout, or by `includeIf` for a folder of them."""
+        """Return the Git settings with which this checkout logs in to hosts.
+
+        Users may set a key for one checkout, or with `includeIf` for a directory of checkouts.
+        """
         entries = os.fsdecode(try_git(self.root, "config", "-z", "--get-regexp", _LOGIN).stdout).split("\0")
         found = {key: value if given else "true" for key, given, value in (each.partition("\n") for each in entries) if key}
         return {key: value for key, value in found.items() if not key.endswith(".extraheader")}  # GitHub refuses two logins
@@ -45,7 +48,7 @@ class Checkout:
         return try_git(self.root, "rev-list", "--topo-order", f"--max-count={_HISTORY}", "HEAD", "--").stdout.decode().split()
 
     def list_files(self, paths: Sequence[str], *, tracked: bool) -> list[str]:
-        """The files at or below these paths that Git knows, or else those that are new and not ignored."""
+        """List the tracked files at or below `paths`. If `tracked` is false, list the new files that are not ignored."""
         which = ("--cached",) if tracked else ("--others", "--exclude-standard")
         return [name for name in run_git(self.root, "ls-files", "-z", *which, "--", *paths).split("\0") if name]
 
@@ -64,7 +67,7 @@ class Checkout:
 
 
 def find_checkout(folder: Path) -> Checkout | None:
-    """The checkout that a folder is in. Raises SlothError."""
+    """Return the checkout that contains `folder`, or None. Raises SlothError."""
     done = try_git(folder, "rev-parse", "--show-toplevel")
     if done.returncode and b"not a git repository" not in done.stderr:
         raise refuse_failure(folder, "rev-parse", done)

@@ -1,4 +1,4 @@
-"""Sloth's own bare copy of a repository: fetched, read, committed to and pushed without any checkout."""
+"""Maintains sloth's own bare clone of a repository, which sloth fetches, reads, commits to and pushes without a checkout."""
 
 from __future__ import annotations
 
@@ -35,7 +35,11 @@ class Blob(NamedTuple):
 
 @dataclass(frozen=True)
 class Copy:
-    """`branches` are the repository's, with their commits; `default` is one of them, or empty. All methods raise SlothError."""
+    """A bare clone of a repository.
+
+    `branches` maps the remote's branches to their commits; `default` is one of the branches, or empty. All methods raise
+    SlothError.
+    """
 
     remote: Remote
     folder: Path
@@ -49,7 +53,7 @@ class Copy:
         return try_git(self.folder, *words, variables={"GIT_DIR": str(self.folder)}, settings=settings)
 
     def fetch(self, branch: str) -> str:
-        """The newest commit of a branch."""
+        """Fetch a branch, and return its newest commit."""
         if branch not in self.branches:
             summary = f"branch {branch} not found in {self.remote.url}" if branch else f"{self.remote.url} has no default branch"
             detail = f"branches: {', '.join(list(self.branches)[:20]) or 'none'}"
@@ -64,7 +68,7 @@ class Copy:
             return self.run("rev-parse", ref)
 
     def push(self, commit: str, branch: str) -> None:
-        """Never by force."""
+        """Push `commit` to `branch`, never by force."""
         words = ("push", "--quiet", "--no-signed", "--no-follow-tags", "--", self.remote.url, f"{commit}:refs/heads/{branch}")
         done = self.attempt(*words, settings=self.remote.make_settings())
         if done.returncode and b"rejected]" in done.stderr:
@@ -73,11 +77,11 @@ class Copy:
         _check_answer(self.remote, done)
 
     def is_ancestor(self, older: str, newer: str) -> bool:
-        """A commit that was never fetched is none."""
+        """Return whether `older` is an ancestor of `newer`. Returns False for a commit that was never fetched."""
         return self.attempt("merge-base", "--is-ancestor", "--", older, newer).returncode == 0
 
     def list_files(self, tree: str) -> dict[str, Blob]:
-        """Raises ConfigError if they are too many or too large to be written out."""
+        """Return the blobs of a tree by path. Raises ConfigError if the files are too many or too large to check out."""
         files, size = {}, 0
         for line in filter(None, self.run("ls-tree", "-r", "-l", "-z", tree).split("\0")):
             facts, _, name = line.partition("\t")
@@ -90,7 +94,7 @@ class Copy:
         return files
 
     def read(self, blob: Blob | None) -> bytes:
-        """Empty for none."""
+        """Return the content of a blob, or empty bytes for None."""
         done = blob and self.attempt("cat-file", "blob", blob.id)
         if done and done.returncode:
             raise refuse_failure(self.folder, "cat-file", done)
@@ -100,7 +104,7 @@ class Copy:
         return Blob(mode, self.run("hash-object", "-w", "--stdin", given=content))
 
     def make_tree(self, commit: str, changes: Mapping[str, Blob | None]) -> str:
-        """The tree of a commit with these files changed; None deletes one."""
+        """Create the tree of `commit` with `changes` applied, and return its ID. A value of None deletes the file."""
         lines = [f"{' '.join(blob or ('0', '0' * len(commit)))}\t{name}\0" for name, blob in changes.items()]
         with self.open_folder() as folder:
             index = {"GIT_INDEX_FILE": str(folder / "index")}
@@ -109,7 +113,7 @@ class Copy:
             return self.run("write-tree", variables=index)
 
     def merge(self, base: Blob | None, sides: Sequence[Blob]) -> Blob | None:
-        """One file with the changes of both sides; None if they conflict."""
+        """Merge the changes of both `sides` of a file. Returns None if the changes conflict."""
         with self.open_folder() as folder:
             for name, blob in zip("abc", (sides[0], base, sides[1]), strict=True):
                 (folder / name).write_bytes(self.read(blob))
@@ -118,7 +122,7 @@ class Copy:
 
     @contextmanager
     def write_out(self, tree: str) -> Iterator[Path]:
-        """A folder with the files, byte for byte."""
+        """Yield a temporary directory that contains the files of `tree`, byte for byte."""
         with self.open_folder() as folder:
             root = private(folder / "files")
             variables = {"GIT_INDEX_FILE": str(folder / "index"), "GIT_WORK_TREE": str(root)}
@@ -133,7 +137,7 @@ class Copy:
 
 
 def open_copy(remote: Remote, parent: Path) -> Copy:
-    """Ask the repository for its branches. The copy is a folder in `parent`. Raises SlothError."""
+    """List the remote's branches, and open or create the bare clone in a directory under `parent`. Raises SlothError."""
     for old in private(parent).glob("run-*"):
         with suppress(OSError):
             if time.time() - old.stat().st_mtime > _ABANDONED:

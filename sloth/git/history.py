@@ -36,7 +36,7 @@ class History:
         return [abbreviate(each) for each in run_git(self.folder, "rev-list", *words, "--", *names).split()[:_MAX_VERSIONS]]
 
     def has_amended(self, commit: str) -> bool:
-        """Tell whether the branch has a later version of a commit that it has left. Amending keeps the author and their time."""
+        """Return whether the branch has an amended version of a dropped commit. Amending keeps the author and author time."""
         found = try_git(self.folder, "rev-list", "--max-count=1", "--format=%ct %at %ae", commit, "--").stdout
         seconds, _, author = os.fsdecode(found).strip().partition("\n")[2].partition(" ")
         if not author:
@@ -46,7 +46,7 @@ class History:
         ).split("\n")
 
     def read_files(self, commit: str, names: Sequence[str]) -> dict[str, bytes]:
-        """Return those of the files that the commit has."""
+        """Return the content of each file in `names` that exists in `commit`."""
         wanted = "".join(f"{commit}:./{name}\n" for name in names).encode()
         stream = io.BytesIO(try_git(self.folder, "cat-file", "--batch", given=wanted).stdout)
         found: dict[str, bytes] = {}
@@ -57,14 +57,14 @@ class History:
         return found
 
     def is_same_project(self, other: History) -> bool:
-        """Tell whether both are the same directory of one repository."""
+        """Return whether both histories belong to the same directory of the same repository."""
         places = {run_git(each.folder, "rev-parse", "--show-prefix") for each in (self, other)}
         remotes = {try_git(each.folder, "remote", "get-url", "origin").stdout.rpartition(b"@")[2] for each in (self, other)}
         return len(places) == 1 and (not set(self.commits).isdisjoint(other.commits) or (len(remotes) == 1 and all(remotes)))
 
 
 def read_history(folder: Path | None) -> History | None:
-    """Return None unless the directory is in a checkout with a commit, and Git can read it."""
+    """Read the history of the checkout that contains `folder`. Returns None without a checkout or commit, or if Git fails."""
     with suppress(SlothError):
         if folder:
             commits = run_git(folder, "rev-list", "--topo-order", f"--max-count={_MAX_COMMITS}", "HEAD", "--").split()

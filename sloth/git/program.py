@@ -45,7 +45,7 @@ def try_git(
     variables: Mapping[str, str] | None = None,
     settings: Mapping[str, str] | None = None,
 ) -> subprocess.CompletedProcess[bytes]:
-    """Run it, whatever its exit code. `settings` travel in the environment, so they may hold a token. Raises SlothError."""
+    """Run git without checking its exit code. `settings` go in the environment, so may hold a token. Raises SlothError."""
     env = {name: value for name, value in os.environ.items() if name not in _OF_CHECKOUT and not name.startswith(_TRACES)}
     first = int(count) if (count := env.get("GIT_CONFIG_COUNT", "")).isdecimal() else 0
     for number, (key, value) in enumerate({**_SETTINGS, **(settings or {})}.items(), first):
@@ -69,7 +69,7 @@ def run_git(
     variables: Mapping[str, str] | None = None,
     settings: Mapping[str, str] | None = None,
 ) -> str:
-    """Its output, without the last newline. Raises SlothError."""
+    """Run git, and return its output without the last newline. Raises SlothError."""
     done = try_git(folder, *words, given=given, variables=variables, settings=settings)
     if done.returncode:
         raise refuse_failure(folder, words[0], done)

@@ -29,7 +29,11 @@ _HOSTS = {
 
 @dataclass(frozen=True)
 class Remote:
-    """`url` has no password. `login` is the `USER:PASSWORD` that a checkout's remote had in it; `settings` are its Git's."""
+    """A Git remote.
+
+    `url` has no password; `login` is the `USER:PASSWORD` from a checkout's remote URL, and `settings` are that checkout's Git
+    settings.
+    """
 
     url: str
     git: GitSpec = field(default_factory=GitSpec)
@@ -38,7 +42,7 @@ class Remote:
 
     @cached_property
     def _place(self) -> tuple[str, str]:
-        """The address of its host for a browser, and its path. Both are empty for a folder."""
+        """The web address of the remote's host, and the repository's path. Both are empty for a local directory."""
         if found := _SCP.fullmatch(self.url):
             return f"https://{found[1].lower()}", found[2]
         parts = urlsplit(self.url)
@@ -49,19 +53,19 @@ class Remote:
 
     @property
     def site(self) -> str:
-        """The forge's start page; empty for a folder."""
+        """The URL of the forge's start page; empty for a local directory."""
         return self.git.forge_url.rstrip("/") or self._place[0]
 
     @property
     def project(self) -> str:
-        """`OWNER/NAME`, at GitLab with subgroups between them."""
+        """The repository as `OWNER/NAME`. At GitLab, subgroups come between the two."""
         path = self._place[1].strip("/").removesuffix(".git")
         below = urlsplit(self.site).path.strip("/")
         return path.removeprefix(f"{below}/") if below and self.url.startswith("http") else path
 
     @property
     def forge(self) -> str:
-        """Its kind; empty if that is not known."""
+        """The kind of forge: `github`, `gitlab` or `gitea`; empty if unknown."""
         host = _host_of(self.site)
         named = (kind for kind, names in _HOSTS.items() if host and host in _hosts_in(names))
         by_name = (kind for kind in _HOSTS if host.startswith(f"{kind}."))
@@ -70,7 +74,7 @@ class Remote:
 
     @cached_property
     def token(self) -> Secret | None:
-        """Raises CredentialsError."""
+        """The access token from the spec or from the environment, or None. Raises CredentialsError."""
         name = next((name for name in self.list_token_variables() if os.environ.get(name, "").strip()), "")
         found = resolve(self.git.token or {"env": name}) if self.git.token or name else None
         if found and not re.fullmatch(r"[!-~]+", found.reveal()):
@@ -96,7 +100,7 @@ class Remote:
         return [*enterprise, *(["GH_TOKEN", "GITHUB_TOKEN"] if usual else [])]
 
     def make_settings(self) -> Mapping[str, str]:
-        """Git's settings that send the token to this address only. Without one, Git's credential helpers count."""
+        """Return Git settings that send the token only to this URL. Without a token, Git's credential helpers apply."""
         if not self.url.startswith("http"):
             return self.settings
         token = self.token if self.git.token or _host_of(self.url) == _host_of(self.site) else None
@@ -109,7 +113,7 @@ class Remote:
 
 
 def parse_remote(address: str, git: GitSpec) -> Remote:
-    """Raises ConfigError for an address that is not encrypted: whoever is on the way could change the cluster."""
+    """Parse a repository URL. Raises ConfigError if the URL is not encrypted, because an interceptor could change the cluster."""
     login = None
     if found := _LOGIN.fullmatch(address):
         user, colon, password = map(unquote, found[2].partition(":"))
@@ -124,7 +128,7 @@ def parse_remote(address: str, git: GitSpec) -> Remote:
 
 
 def _host_of(address: str) -> str:
-    """With its port, unless that is the usual one."""
+    """Return the host of a URL, with the port unless it is 443."""
     return (address.partition("://")[2] or address).partition("/")[0].lower().removesuffix(":443")
 
 

@@ -1,4 +1,4 @@
-"""The branch of a pull request. It only ever grows, so nothing is pushed by force."""
+"""Pushes to the branch of a pull request. Commits are only added to the branch, so nothing is pushed by force."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ def push_tree(source: GitSource, tree: str, branch: str, title: str) -> str:
 
 
 def _refuse_others_commits(source: GitSource, branch: str, tip: str) -> None:
-    """The new tree would undo them. Merges of the base, as a forge's button makes them, are in it anyway."""
+    """Refuse a branch with commits that sloth did not create, because the new tree would undo them.
+
+    Merges of the base, as a forge's button creates them, are allowed, because the tree contains them anyway.
+    """
     form = f"--format=%T%x1f%(trailers:key={_TRAILER},valueonly,separator=%x20)%x1f%h %s"
     commits = [
         line.split("\x1f", 2) for line in source.copy.run("log", "-z", "--no-merges", form, f"{source.commit}..{tip}").split("\0")
@@ -41,7 +44,7 @@ def _refuse_others_commits(source: GitSource, branch: str, tip: str) -> None:
 
 
 def _find_author(source: GitSource) -> dict[str, str]:
-    """Who the user's own commits are from."""
+    """Return the environment variables that give a commit the same author and committer as the user's own commits."""
     defaults = {"name": person().partition("@")[0], "email": person()}
     found = {}
     for field, default in defaults.items():

@@ -1,4 +1,4 @@
-"""The edits of a checkout that concern the cluster, carried over to the newest commit of the branch."""
+"""Collects a checkout's edits that concern the cluster, and rebases them onto the newest commit of the branch."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NEW = (*ENDINGS, ".tpl", *KUSTOMIZATIONS)  # what is proposed without `git add`
 
 
 def collect_edits(source: GitSource) -> dict[str, Blob | None]:
-    """The files that differ from the branch as the checkout last saw it, stored in the copy. Raises SlothError."""
+    """Return the files that differ from the branch as the checkout last saw it, stored in the bare clone. Raises SlothError."""
     checkout, copy = source.checkout, source.copy
     if checkout is None:
         raise ConfigError(
@@ -57,7 +57,7 @@ def _store_files(source: GitSource, checkout: Checkout, used: Sequence[str], bas
 
 
 def _is_for_cluster(name: str, used: Sequence[str]) -> bool:
-    """Not notes, keys, or what editors leave."""
+    """Return whether a new file belongs to the cluster. Notes, keys and the temporary files of editors do not."""
     below = [posixpath.relpath(name, path) for path in used if overlaps(name, path)]
     return name.endswith(_NEW) and any(each == "." or "/." not in f"/{each}" for each in below)
 

@@ -1,4 +1,4 @@
-"""One file of manifests, edited object by object. Comments, order, quotes and line endings stay."""
+"""Edits the objects in a manifest file one by one, and preserves comments, order, quotes and line endings."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _BOM = b"\xef\xbb\xbf"
 
 
 def rewrite_object(name: str, content: bytes, old: Object, new: Object | None) -> bytes | None:
-    """The file with one of its objects changed or deleted; None if no object is left. Raises UsageError."""
+    """Return the file's content with one object changed or deleted, or None if no object is left. Raises UsageError."""
     try:
         documents = _START.split(content.decode("utf-8-sig"))
         objects = [_read_objects(name, each) for each in documents]
@@ -35,7 +35,7 @@ def rewrite_object(name: str, content: bytes, old: Object, new: Object | None) -
 
 
 def keep_order(old: Any, new: Any) -> Any:
-    """`new` with the items of its lists in the old order, and new ones last. A strategic merge puts those first."""
+    """Return `new` with its list items in the order of `old`, and added items last. A strategic merge puts added items first."""
     if isinstance(old, dict) and isinstance(new, dict):
         return {key: value if key == "initContainers" else keep_order(old.get(key), value) for key, value in new.items()}
     if isinstance(old, list) and isinstance(new, list) and (key := find_list_key(old, new)):
@@ -74,7 +74,7 @@ def _change(document: Edited, place: Place, old: Any, new: Any) -> None:
 
 
 def _change_list(document: Edited, place: Place, old: list[Any], new: list[Any]) -> None:
-    """Items that leave go first, so that the comments of the others stay with them."""
+    """Edit a YAML list from `old` to `new`. Removed items are dropped first, so that the other items keep their comments."""
     key = find_list_key(old, new)
     names = [each[key] if key else each for each in new]
     leaving = [at for at, each in enumerate(old) if (each[key] if key else each) not in names][: max(0, len(old) - len(new))]

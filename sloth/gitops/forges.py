@@ -24,7 +24,7 @@ _MOST_PAGES = 200
 
 @dataclass(frozen=True)
 class PullRequest:
-    """An open one."""
+    """An open pull request."""
 
     number: int
     url: str
@@ -45,17 +45,17 @@ class Forge(ABC):
     @property
     @abstractmethod
     def address(self) -> str:
-        """That of the repository's pull requests in the API."""
+        """The API URL of the repository's pull requests."""
 
     @abstractmethod
     def find(self, branch: str, base: str) -> PullRequest | None:
-        """The open pull request from a branch of the repository itself."""
+        """Return the open pull request from `branch` of this repository, not of a fork, into `base`."""
 
     def create(self, branch: str, base: str, title: str, body: str) -> PullRequest:
         return self._read(self._call("POST", "", dict(zip(("title", *self.NAMES[2:]), (title, body, branch, base), strict=True))))
 
     def update(self, request: PullRequest, body: str) -> PullRequest:
-        """Its title stays: people edit it, and mark drafts by it."""
+        """Replace the body of a pull request. The title stays, because people edit it and use it to mark drafts."""
         return self._read(self._call(self.UPDATE, f"/{request.number}", {self.NAMES[2]: body}))
 
     def _list(self, **query: object) -> list[Any]:
@@ -75,7 +75,7 @@ class Forge(ABC):
         return request
 
     def _call(self, method: str, path: str, fields: dict[str, str] | None = None) -> Any:
-        """Redirects are not followed: the token is for this address."""
+        """Call the forge's API, and return the JSON response. Redirects are not followed: the token is for this URL only."""
         headers = {"Authorization": f"Bearer {self.token.reveal()}", "Content-Type": "application/json"}
         body = json.dumps(fields).encode() if fields else None
         try:
@@ -110,7 +110,7 @@ class Forge(ABC):
 
 
 class GitHub(Forge):
-    """Also Enterprise Server, and Enterprise Cloud on ghe.com."""
+    """A repository at GitHub, GitHub Enterprise Server, or GitHub Enterprise Cloud on ghe.com."""
 
     @property
     def address(self) -> str:
@@ -124,7 +124,7 @@ class GitHub(Forge):
 
 
 class GitLab(Forge):
-    """It calls them merge requests."""
+    """A repository at GitLab, where pull requests are called merge requests."""
 
     NAMES = ("iid", "web_url", "description", "source_branch", "target_branch")
     UPDATE = "PUT"
@@ -139,14 +139,14 @@ class GitLab(Forge):
 
 
 class Gitea(Forge):
-    """Also Forgejo."""
+    """A repository at Gitea or Forgejo."""
 
     @property
     def address(self) -> str:
         return f"{self.remote.site}/api/v1/repos/{quote(self.remote.project)}/pulls"
 
     def find(self, branch: str, base: str) -> PullRequest | None:
-        """Its list has no filter for the branch, and /pulls/BASE/HEAD also finds closed ones."""
+        """Search all open pull requests, because Gitea cannot filter by branch and /pulls/BASE/HEAD also finds closed ones."""
         for page in range(1, _MOST_PAGES):
             found = self._list(state="open", limit=50, page=page)
             for each in found:
@@ -159,7 +159,7 @@ class Gitea(Forge):
 
 
 def open_forge(remote: Remote) -> Forge:
-    """Sends nothing. Raises ConfigError, CredentialsError."""
+    """Return the API client for the remote's forge, without sending a request. Raises ConfigError, CredentialsError."""
     kinds: dict[str, type[GitHub | GitLab | Gitea]] = {"github": GitHub, "gitlab": GitLab, "gitea": Gitea}
     if not remote.site or remote.forge not in kinds:
         summary = (

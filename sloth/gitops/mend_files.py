@@ -35,7 +35,7 @@ _OF_TOOLS = ("applyset.kubernetes.io/part-of", LAST_APPLIED)
 
 @dataclass(frozen=True, kw_only=True)
 class EditObject:
-    """An object as the cluster had it, and as somebody left it. Only the difference goes into its file."""
+    """An object as it was in the cluster, and after a user's edit. Only the difference is written to the object's file."""
 
     original: Object
     edited: Object
@@ -43,7 +43,7 @@ class EditObject:
 
 @dataclass(frozen=True, kw_only=True)
 class RewriteSpec:
-    """A file of the spec as this machine has it, and as somebody left it. `position` is its place among the spec's files."""
+    """A spec file as it is on this machine, and after a user's edit. `position` is its index among the spec's files."""
 
     position: int
     original: bytes
@@ -54,7 +54,7 @@ FileChange: TypeAlias = Change | EditObject | RewriteSpec
 
 
 def write_changes(files: GitFiles, client: Client, changes: Sequence[FileChange]) -> dict[str, Blob | None]:
-    """The files that change, stored in the copy. Raises SlothError."""
+    """Apply `changes` to the branch's files, and return the changed files, stored in the bare clone. Raises SlothError."""
     writer = _Writer(files, client)
     for change in changes:
         writer.write(change)
@@ -103,7 +103,7 @@ class _Writer:
         self._save(file, encode_like(decode_text(change.edited), committed))
 
     def _find(self, group: str, kind: str, namespace: str | None, name: str) -> tuple[str, Object] | None:
-        """`namespace` is None for kinds of the whole cluster."""
+        """Return the file that defines an object, and the object. `namespace` is None for cluster-scoped kinds."""
         for file, text in self._texts.items():
             for each in read([(file, text)]) if name.encode() in text or b"\0" in text else ():
                 entry, default = entry_of(each.object), self._client.namespace
@@ -181,7 +181,7 @@ def _patch(item: Object, change: PatchObject) -> Object:
 
 
 def _clean(item: Object) -> Object:
-    """Without what the cluster and tools have written."""
+    """Return the object without the fields that the cluster and tools have written."""
     meta = strip(item)["metadata"]
     for part in ("labels", "annotations"):
         meta[part] = {key: value for key, value in (meta.get(part) or {}).items() if key not in _OF_TOOLS}

@@ -1,4 +1,4 @@
-"""Spaces the rounds that read a cloud. Hetzner allows a project 3,600 requests an hour, which the cluster's drivers share."""
+"""Throttles reconcile runs that read a cloud. Hetzner allows a project 3,600 requests an hour, shared with cluster drivers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _LastRound:
 
 @dataclass(kw_only=True)
 class Pace:
-    """Runs a round for each new commit, and otherwise only from time to time. With `saves`, it goes on in the next process."""
+    """Reconciles for each new commit, and otherwise only at intervals. With `saves`, the next process continues the schedule."""
 
     options: Options
     run: Callable[[GitSource], Outcome]
@@ -45,7 +45,7 @@ class Pace:
     _last: _LastRound | None = None
 
     def __call__(self) -> Outcome:
-        """Fetch the branch, and run a round if one is due. Raises SlothError, ManyErrors."""
+        """Fetch the branch, and reconcile if a run is due. Raises SlothError, ManyErrors."""
         source = fetch_source(self.options)
         interval = find_interval(state_of(self.options, source.cluster).load())
         if not interval:
@@ -69,7 +69,7 @@ class Pace:
         return outcome
 
     def _load(self, source: GitSource) -> _LastRound | None:
-        """Return the last round if it was for this commit."""
+        """Return the last run if it was for this commit."""
         if self.saves:
             with suppress(OSError, ValueError, TypeError):
                 self._last = _LastRound(**json.loads(self._path(source).read_bytes()))
@@ -86,7 +86,7 @@ class Pace:
 
 
 def find_interval(record: Record | None) -> float:
-    """Return the seconds between rounds for the same commit; 0 for a cluster without a cloud."""
+    """Return the seconds between reconcile runs for the same commit; 0 for a cluster without a cloud."""
     if record is None:
         return 0.0
     known = {lease.provider for lease in record.leases} & set(registry.names("providers"))
@@ -98,7 +98,7 @@ def find_interval(record: Record | None) -> float:
 
 
 def _skip(source: GitSource, last: _LastRound, left: float) -> Outcome:
-    """Repeat the last exit code, so that a timer's unit stays failed."""
+    """Return the outcome of a skipped run. It repeats the last exit code, so that a timer's unit stays failed."""
     ending = f"; the last run ended with exit code {last.exit}" if last.exit else ""
     text = f"{source.cluster}: {source.label}: no new commit{ending}; next run in {pluralize(math.ceil(left / 60), 'minute')}"
     data = {**describe_source(source), "dry_run": False, "spec": [], "objects": [], "waiting": None, "skipped": True}

@@ -20,7 +20,7 @@ _SEALED = re.compile(r"ENC\[AES256_GCM,.*\]")  # by SOPS
 
 
 def refuse_plain_secrets(source: GitSource, edits: Mapping[str, Blob | None]) -> None:
-    """Those that the branch has already do not count. The error names places only. Raises UsageError."""
+    """Refuse edits that add plain-text secrets which the branch lacks. The error names only locations. Raises UsageError."""
     listed, spec = source.copy.list_files(source.commit), source.known.spec
     settings = {*source.paths, *(source.locate(name) for addon in spec.addons for name in addon.values_files)}
 
@@ -37,7 +37,7 @@ def refuse_plain_secrets(source: GitSource, edits: Mapping[str, Blob | None]) ->
 
 
 def _find_in_file(content: bytes, *, by_name: bool) -> Iterator[tuple[str, str]]:
-    """Yield place and value. `by_name`: a field's name is enough, as in a spec."""
+    """Yield the location and value of each secret. With `by_name`, a field's name is enough to mark a secret, as in a spec."""
     text = decoded(content, errors="replace")  # an invalid byte must not hide a secret
     with suppress(NotReadable):  # not all files of charts and kustomizations are YAML
         for document, _ in documents(text):
@@ -68,7 +68,7 @@ def _find_in_objects(value: Any) -> Iterator[tuple[str, str]]:
 
 
 def _find_in_settings(item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield credentials in ConfigMaps, containers and annotations. Only random ones: manifests are full of defaults."""
+    """Yield credentials in ConfigMaps, containers and annotations. Only random values count: manifests are full of defaults."""
     fields = ("data",) if item.get("kind") == "ConfigMap" else _FOR_PROGRAMS
     for path, value in find_secrets({name: _drop_derived(item[name]) for name in fields if name in item}, certain=True):
         if looks_random(value) and not _EXPRESSION.search(value) and not _OBJECT_NAME.fullmatch(value):

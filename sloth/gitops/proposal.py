@@ -1,4 +1,4 @@
-"""From a change to a branch and a pull request."""
+"""Turns a change into a branch and a pull request."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Proposal:
 def propose_files(
     options: Options, changes: Sequence[FileChange] | None = None, *, title: str = "", branch: str = "", publish: bool = False
 ) -> Proposal:
-    """Propose these changes, or else the edits of the checkout. Only `publish` writes. Raises SlothError, ManyErrors."""
+    """Propose `changes` or the checkout's edits as a pull request. Only `publish` writes. Raises SlothError, ManyErrors."""
     source = fetch_source(options)
     forge = open_forge(source.copy.remote) if publish else None
     edits = collect_edits(source) if changes is None else _write(options, source, changes)
@@ -103,7 +103,7 @@ def _check_edits(source: GitSource, edits: Mapping[str, Blob | None]) -> None:
 
 
 def _make_plan(options: Options, files: GitFiles) -> tuple[list[str], list[str], list[str]]:
-    """Lines, risks and warnings. A cluster that cannot be reached is no reason to refuse: the change may be its cure."""
+    """Return the plan's lines, risks and warnings. An unreachable cluster is only a warning, because the change may fix it."""
     from sloth.operations.reconcile.preview import Run, list_spec_lines, list_spec_risks, rehearse_quietly  # loads the engine
 
     cluster = files.source.cluster
@@ -137,7 +137,7 @@ def _tolerate(failure: SlothError | ManyErrors, always: bool = False) -> str:
 
 
 def _choose_branch(source: GitSource, branch: str, title: str, changes: Sequence[FileChange] | None) -> str:
-    """The same user gets the same branch for the same checkout or the same change, and so the same pull request."""
+    """Choose the branch name. The same user gets the same branch and pull request for the same checkout or change."""
     asked = [difference(x.original, x.edited) if isinstance(x, EditObject) else x for x in changes or ()]
     purpose = str(source.home) if changes is None else f"{title} {asked}"
     slug = "edits" if changes is None else re.sub(r"[^a-z0-9]+", "-", title.lower())[:40].strip("-")
@@ -156,12 +156,12 @@ def _choose_branch(source: GitSource, branch: str, title: str, changes: Sequence
 
 
 def _find_clash(source: GitSource, branch: str) -> str:
-    """Branches are files: no name can be the folder of another."""
+    """Return a branch whose name conflicts with `branch`. Git stores branches as files, so no name can be another's directory."""
     return next((x for x in source.copy.branches if x.startswith(f"{branch}/") or branch.startswith(f"{x}/")), "")
 
 
 def _publish(options: Options, source: GitSource, forge: Forge, proposal: Proposal, tree: str) -> Proposal:
-    """The forge is asked first, so that a bad token leaves no branch behind."""
+    """Push the branch, and create or update its pull request. The forge is queried first, so a bad token leaves no branch."""
     branch, base = proposal.branch, proposal.base
     found: PullRequest | None = forge.find(branch, base)
     with log_change(data_root(options) / "audit", describe_change("propose", "pullrequests", branch, cluster=source.cluster)):

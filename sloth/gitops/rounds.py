@@ -1,4 +1,4 @@
-"""One round of `sloth reconcile` as an outcome, and one after the other."""
+"""Runs `sloth reconcile` once or in a loop, and reports the outcome of each run."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def run_round(
     approved: str = "",
     prune: bool = False,
 ) -> Outcome:
-    """What needs an approval becomes a plan. `source`: the branch, if it was just fetched. Raises SlothError, ManyErrors."""
+    """Reconcile once, and store the changes that need approval as a plan. `source` is the branch, if it was just fetched.
+
+    Raises SlothError, ManyErrors.
+    """
     pruning = partial(prune_unattended, dry_run=dry_run) if prune else None
     result = restart_after_catch_up(
         partial(reconcile, options, dry_run=dry_run, accept=accept, approved=approved, prune=pruning, source=source)
@@ -62,14 +65,17 @@ def run_round(
 
 
 def describe_source(source: GitSource) -> dict[str, object]:
-    """Return the fields of a round's JSON that name cluster and commit."""
+    """Return the JSON fields of a reconcile run that name the cluster and the commit."""
     return {"cluster": source.cluster, "repository": source.copy.remote.url, "branch": source.branch, "commit": source.commit}
 
 
 def watch_rounds(
     once: Callable[[], Outcome], every: float, show: Callable[[Outcome | Exception], None], pause: Callable[[float], None]
 ) -> int:
-    """Until Ctrl-C. Only news are shown; each failure in a row doubles the pause. Returns the last exit code."""
+    """Call `once` until Ctrl-C, and return the last exit code.
+
+    Shows only new results; each failure in a row doubles the pause.
+    """
     last: object = None
     code = failures = 0
     try:
@@ -95,7 +101,11 @@ def watch_rounds(
 
 
 def has_failed(result: Outcome | Exception) -> bool:
-    """A silent node, or a deploy that is not repeated, is no reason to wait longer for the next commit."""
+    """Return whether a run failed.
+
+    An unreachable node, or a deploy that is not repeated, does not count, because neither is a reason to wait longer for the next
+    commit.
+    """
     if not isinstance(result, Outcome):
         return True
     if excused := [*result.data.get("silent", ()), *result.data.get("held", ())]:
@@ -113,7 +123,7 @@ def _describe_object(change: Change) -> dict[str, object]:
 
 
 def _keep_plan(options: Options, cluster: str, label: str, waiting: Waiting) -> Plan:
-    """The same outcome keeps its digest, so a timer does not replace a plan while somebody reads it."""
+    """Store the waiting changes as a plan. The same outcome keeps its digest, so a timer never replaces a plan being read."""
     from sloth.fleet.plans.part import Part
     from sloth.fleet.plans.propose import list_marks, propose
     from sloth.fleet.plans.store import PlanStore

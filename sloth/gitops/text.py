@@ -1,4 +1,4 @@
-"""The text of a pull request. All that comes from a cluster or a file stands in a code block."""
+"""Renders the text of a pull request. Everything that comes from a cluster or a file is put into a code block."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _BLOCK = 12_000  # bytes; GitHub takes 65,536 characters in all
 
 
 def write_body(cluster: str, base: str, sections: Sequence[tuple[str, Sequence[str]]]) -> str:
-    """Sections without lines are left out."""
+    """Render the body of a pull request. Sections without lines are omitted."""
     lines = [
         BEGIN,
         f"The plan for {code(cluster)}, compared with the running cluster. `sloth reconcile` applies it from {code(base)}.",
@@ -26,20 +26,20 @@ def write_body(cluster: str, base: str, sections: Sequence[tuple[str, Sequence[s
 
 
 def replace_plan(old: str, body: str) -> str:
-    """What people wrote around the plan stays."""
+    """Replace the plan in a pull request's body, and keep the text that people wrote around the plan."""
     found = re.search(rf"^{BEGIN}\r?$.*^{END}\r?$", old, re.MULTILINE | re.DOTALL)
     return f"{old[: found.start()]}{body}{old[found.end() :]}" if found else f"{old}\n\n{body}".lstrip()
 
 
 def clean_title(title: str) -> str:
-    """Forges read mentions, references and orders to their CI in titles and commit messages, too."""
+    """Shorten a title, and neutralize mentions, references and CI directives, which forges also read in titles and commits."""
     line = printable(" ".join(redact(title).split()))
     line = re.sub(r"(?<![\w.])@|[#!](?=\d)|\[(?=[^\]]*\b(?:ci|skip)\b)", "\\g<0>\u200b", line, flags=re.IGNORECASE)
     return line if len(line) <= _LONGEST_TITLE else f"{line[: _LONGEST_TITLE - 1]}…"
 
 
 def _shorten(rows: Sequence[str]) -> list[str]:
-    """Lines are indented: GitLab runs one that begins with a slash as a quick action."""
+    """Truncate the rows for a code block, and indent them: GitLab runs a line that begins with a slash as a quick action."""
     shown: list[str] = []
     size = 0
     for row in rows:

@@ -17,7 +17,7 @@ _HEADER = "# Written by `sloth reconcile --timer`."
 
 
 def set_up_timer(options: Options, seconds: float, *, install: bool, prune: bool = False) -> Outcome:
-    """Print the units, or write them: root's for the system, others' for their own systemd. Raises SlothError."""
+    """Print or install the systemd units: system units for root, and user units for other users. Raises SlothError."""
     source = fetch_source(options)
     name, system = f"sloth-reconcile-{source.cluster}", os.geteuid() == 0
     if not options.cluster:  # the units name only the cluster, so an edit of the checkout cannot break them

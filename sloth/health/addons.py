@@ -1,4 +1,4 @@
-"""Rules for addons: every installed one has the workloads that were applied, and their pods are ready.
+"""Health rules for addons: each installed addon must have the workloads that were applied, and their pods must be ready.
 
 An application must also serve its visitors and run its jobs.
 """
@@ -82,14 +82,14 @@ class Workload(NamedTuple):
 
 
 def ask_for_addons(kubectl: str) -> str:
-    """Return the command that lists the workloads, then each apply set with its members. An empty list is an answer, too."""
+    """Return the command that lists the addons' workloads, then each apply set with its members. An empty list is valid."""
     every = "-o jsonpath='{range .items[*]}%s{end}'"
     workloads = f"{kubectl} get {KINDS} -A -l {LABEL} {every % _COLUMNS}"
     return f"{workloads} && {kubectl} get configmaps -n {SPACE} -l {SET_LABEL} {every % _SET_COLUMNS} && echo end"
 
 
 def addons(view: View) -> Iterator[Finding]:
-    """Critical if a workload is gone or has no ready pod; a warning if some pods are not ready, or it was scaled to 0."""
+    """Check addons. Critical if a workload is gone or has no ready pod; a warning if it is partly ready or scaled to 0."""
     if view.managed and not view.managed.api_error:
         yield from mark_effects(list(_judge(view, view.managed.addon_rows)), view.applications)
     if not view.addons or not view.kubectl:
@@ -106,7 +106,7 @@ def judge_applications(view: View) -> list[Verdict]:
 
 
 def _judge(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:
-    """`rows` are those of `ask_for_addons`; None if they could not be listed."""
+    """Yield the findings of each installed addon. `rows` is the output of `ask_for_addons`, or None if the listing failed."""
     workloads = _read_workloads(rows or ())
     sets = {row[0]: row[1] for row in rows or () if len(row) == 2}
     for name, version in sorted(view.addons.items()):
@@ -127,7 +127,7 @@ def _judge(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:
 
 
 def _check_addon(view: View, workloads: Sequence[Workload], missing: Sequence[Finding], summary: str) -> list[Finding]:
-    """Return the findings of an addon that has workloads. `summary` is for a healthy one."""
+    """Return the findings of an addon that has workloads. `summary` is used if the addon is healthy."""
     name = workloads[0].addon
     found = {workload: list(_check_workload(view, workload)) for workload in workloads}
     bad = [*missing, *(finding for findings in found.values() for finding in findings)]
@@ -169,7 +169,7 @@ def name_owning_entry(item: Map) -> str:
 
 
 def _list_missing_parts(view: View, name: str, listed: str) -> list[str]:
-    """Name the objects of an application that are gone, beside its Deployments and StatefulSets."""
+    """List an application's objects that no longer exist, other than its Deployments and StatefulSets."""
     seen = view.applications.get(name)
     if not seen or seen.error:
         return []
@@ -208,7 +208,7 @@ def _check_workload(view: View, workload: Workload) -> Iterator[Finding]:
 
 
 def list_unready_namespaces(answer: str) -> list[str]:
-    """List the namespaces beside kube-system in which a workload lacks ready pods. `answer` is that of `ask_for_addons`."""
+    """List the namespaces, except kube-system, where a workload lacks ready pods. `answer` is the output of `ask_for_addons`."""
     workloads = _read_workloads([line.split("\t") for line in answer.splitlines()])
     return sorted({each.namespace for each in workloads if int(each.ready or 0) < int(each.wanted or 0)} - {NAMESPACE})
 
@@ -218,7 +218,7 @@ def _read_workloads(rows: Sequence[list[str]]) -> list[Workload]:
 
 
 def _may_have_no_pods(view: View, workload: Workload) -> bool:
-    """A DaemonSet may select no node, and the rule for holds names what a backup has stopped."""
+    """Return whether zero pods are intended. A DaemonSet may select no node, and another rule reports stops for a backup."""
     rules = [rule for addon in view.spec.addons if addon.name == workload.addon for rule in addon.ignore]
     is_ignored = any(
         rule.covers(workload.kind, workload.namespace, workload.name) and {"spec", "spec.replicas"} & set(rule.fields)

@@ -58,7 +58,7 @@ def list_scaling_nodes(view: View) -> set[str]:
 
 
 def check_growth(view: View) -> Iterator[Finding]:
-    """Name each pool that cannot grow while pods wait for a node."""
+    """Report each pool that cannot grow while pods wait for a node."""
     if _is_paused(view) or not (pools := _list_pools(view)) or not view.kubectl:
         return
     lines = next((text.splitlines() for _, text in view.spoken(WAITING) if text.split()[-1:] == [_END]), None)
@@ -80,7 +80,7 @@ def check_growth(view: View) -> Iterator[Finding]:
 
 
 def check_servers(view: View) -> Iterator[Finding]:
-    """Each control-plane node must be able to take over, and cluster-autoscaler must call one."""
+    """Check that each control-plane node runs its server for cluster-autoscaler, and that cluster-autoscaler calls a server."""
     if AREA not in view.addons or not scales_on_nodes(view.spec):
         return
     servers = [lease.name for lease in view.servers if view.answered(lease.name) and view.record.node(lease.name).joined]

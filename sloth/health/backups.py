@@ -1,4 +1,4 @@
-"""Rules for backups. Together they answer: could we restore today, without this machine?"""
+"""Health rules for backups. Together they check whether the cluster could be restored today without this machine."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _NEAR_LIMIT = 0.8  # of the size of one copy
 
 
 def list_claims(view: View, backup: BackupSpec) -> dict[str, str]:
-    """Map the claims that the spec does not leave out of backups to their PersistentVolumes."""
+    """Map the PVCs that the spec includes in backups to their PersistentVolumes."""
     claims = volumes.read_claims(view)
     if claims is None:
         return {}
@@ -52,7 +52,7 @@ def list_claims(view: View, backup: BackupSpec) -> dict[str, str]:
 
 
 def find_copy_times(view: View) -> dict[str, int]:
-    """Map the claims of `list_claims` to the time of their newest good copy, or to 0.
+    """Map the PVCs that the spec includes in backups to the time of their newest good volume backup, or to 0.
 
     Until a restored volume has a copy of its own, the one counts that a restore would choose again.
     """
@@ -70,7 +70,7 @@ def list_sent(view: View) -> list[str]:
 
 
 def describe_backups(view: View, findings: Sequence[Finding]) -> dict[str, Any] | None:
-    """Summarize the backups for `status`. `protected` is whether a restore elsewhere needs nothing that is known to lack."""
+    """Summarize the backups for `status`. `protected` is true if nothing is known to be missing for a restore elsewhere."""
     known = summarize(view.record, view.backups, view.now)
     if known is None:
         return None
@@ -95,7 +95,7 @@ def explain_risk(view: View, findings: Sequence[Finding]) -> Finding | None:
 
 
 def check_backups(view: View) -> Iterator[Finding]:
-    """Give a finding for each backup that a restore would depend on."""
+    """Report the state of each backup that a restore would depend on."""
     for row in view.backups.current:
         if row.state == "whole":
             yield healthy(AREA, "", f"{row.name} is complete")
@@ -108,7 +108,7 @@ def check_backups(view: View) -> Iterator[Finding]:
 
 
 def check_place(view: View) -> Iterator[Finding]:
-    """Warn if the place cannot be read, has lost backups, is filling up, or would be lost with this machine."""
+    """Warn if the backup location cannot be read, has lost backups, is filling up, or would be lost with this machine."""
     recent = view.backups
     if not has_backups(view.record) and not recent.rows:
         return
@@ -140,7 +140,7 @@ def _is_running(view: View) -> bool:
 
 
 def check_pruning(view: View) -> Iterator[Finding]:
-    """Say if pruning would free most of the backup location. A bucket never looks full, but is billed."""
+    """Warn if pruning would free most of the backup location. A bucket never looks full, but is billed."""
     count, size = view.backups.prunable
     stored = view.backups.stored or 0
     if count >= _MANY and 2 * size > stored:
@@ -161,7 +161,7 @@ def check_trust(view: View) -> Iterator[Finding]:
 
 
 def check_protection(view: View) -> Iterator[Finding]:
-    """Name a bucket in which a node can destroy backups, as the node with the newest upload has found."""
+    """Report a bucket in which a node can destroy backups, according to the node with the newest upload."""
     newest = max((text for _, text in view.spoken("backup.protection")), default="")
     backup, found = view.spec.backup, newest.partition(":")[2]
     if installed_schedule(view.record)[1] != backup.to:
@@ -177,7 +177,10 @@ def check_protection(view: View) -> Iterator[Finding]:
 
 
 def check_location(view: View) -> Iterator[Finding]:
-    """Name a place on this machine or in the cluster. It is only a risk: sloth cannot see a disk that is copied elsewhere."""
+    """Report a backup location on this machine or in the cluster.
+
+    It is only a risk, because sloth cannot see whether a disk is copied elsewhere.
+    """
     recent = view.backups
     if is_on_control_plane(view.spec) and _find_schedule(view) and not view.runs_here:
         summary = "scheduled backups would be lost with the control plane: spec.backup.to is not set"
@@ -188,7 +191,7 @@ def check_location(view: View) -> Iterator[Finding]:
 
 
 def check_key(view: View) -> Iterator[Finding]:
-    """Warn if the backups could not be opened without this machine."""
+    """Warn if the backups could not be decrypted without this machine."""
     gap = view.export_gap
     if gap and gap.kind == "missing":
         yield warning(AREA, "", gap.text, gap.hint, code="backup-key-only-here")
@@ -215,7 +218,7 @@ def check_age(view: View) -> Iterator[Finding]:
 
 
 def check_timer(view: View) -> Iterator[Finding]:
-    """Name the control-plane nodes whose timer does not run or has another key, or whose last scheduled backup failed."""
+    """Report the control-plane nodes whose backup timer is stopped or uses another key, or whose last scheduled backup failed."""
     backup, installed = view.spec.backup, installed_schedule(view.record)
     if backup.schedule and (backup.to or installed[0]) and installed != (backup.schedule, backup.to):
         summary = "the nodes do not have the schedule and backup location of the spec"
@@ -237,7 +240,7 @@ def check_timer(view: View) -> Iterator[Finding]:
 
 
 def check_claims(view: View) -> Iterator[Finding]:
-    """Warn for each claim that backups cannot copy, or whose newest good copy is missing or overdue."""
+    """Warn about each PVC that backups cannot include, or whose newest good volume backup is missing or overdue."""
     if not view.backups.rows:
         return
     for claim, reason in _list_gaps(view).items():
@@ -256,13 +259,13 @@ def check_claims(view: View) -> Iterator[Finding]:
 
 
 def check_new_claims(view: View) -> Iterator[Finding]:
-    """Name the claims that wait for their first scheduled backup. As a warning, every new PVC would send a notification."""
+    """Report the PVCs that wait for their first scheduled backup. As a warning, every new PVC would send a notification."""
     for claim in _list_new_claims(view):
         yield warning(AREA, claim, "this PVC is new, and has no volume backup yet", BACK_UP, code="backup-claim-missing")
 
 
 def check_sizes(view: View) -> Iterator[Finding]:
-    """Warn for each claim whose newest copy is near the limit for one copy."""
+    """Warn about each PVC whose newest volume backup is near the size limit."""
     newest = {stored.copy.volume: stored.copy for stored in reversed(good_copies(view.backups.rows))}
     for claim, volume in list_claims(view, view.spec.backup).items():
         copy = newest.get(volume)
@@ -273,7 +276,7 @@ def check_sizes(view: View) -> Iterator[Finding]:
 
 
 def check_hooks(view: View) -> Iterator[Finding]:
-    """Name the hooks that fit no claim. It is only a risk, because their workload may be yet to come."""
+    """Report the backup hooks that match no PVC. It is only a risk, because their workload may be deployed later."""
     wanted = view.spec.backup.volumes
     claims = volumes.read_claims(view)
     if claims is None:
@@ -284,7 +287,7 @@ def check_hooks(view: View) -> Iterator[Finding]:
 
 
 def check_database_hooks(view: View) -> Iterator[Finding]:
-    """Name the `postgres` databases for which the spec has a hook, because its author expects that hook to run."""
+    """Report the `postgres` databases that have a backup hook in the spec, because its author expects that hook to run."""
     named = {pattern for hook in view.spec.backup.volumes.hooks for pattern in hook.claims}
     for claim in volumes.read_claims(view) or ():
         if claim.is_database and claim.volume.claim in named:
@@ -293,7 +296,7 @@ def check_database_hooks(view: View) -> Iterator[Finding]:
 
 
 def check_drill(view: View) -> Iterator[Finding]:
-    """Warn until a drill has followed a failed one."""
+    """Warn if the last restore drill failed."""
     drill = last_drill(view.record)
     if drill and drill.outcome == "failed":
         summary = f"the last drill, of {drill.name}, failed: {drill.problem}".removesuffix(": ")
@@ -301,7 +304,7 @@ def check_drill(view: View) -> Iterator[Finding]:
 
 
 def check_unscheduled(view: View) -> Iterator[Finding]:
-    """Name a cluster that has neither a schedule nor a recent backup."""
+    """Warn if the cluster has neither a backup schedule nor a recent backup."""
     age = (summarize(view.record, view.backups, view.now) or {}).get("age")
     is_scheduled = bool(_find_schedule(view))
     if not is_scheduled and age is None and not has_backups(view.record) and not view.runs_here:
@@ -320,7 +323,7 @@ def _had_other_volume(view: View, claim: str) -> bool:
 
 
 def _list_new_claims(view: View) -> list[str]:
-    """List the claims that have no copy, and that the schedule has not yet missed twice."""
+    """List the PVCs that have no volume backup, and that the schedule has not yet missed twice."""
     if not view.backups.rows or not scheduled_volumes(view.spec.backup):
         return []
     due, times = _find_claims_due(view), _list_copyable(view)
@@ -330,13 +333,13 @@ def _list_new_claims(view: View) -> list[str]:
 
 
 def _list_copyable(view: View) -> dict[str, int]:
-    """Map the claims that sloth can copy to the time of their copy."""
+    """Map the PVCs that sloth can back up to the time of their newest volume backup."""
     gaps = _list_gaps(view)
     return {claim: taken for claim, taken in find_copy_times(view).items() if claim not in gaps}
 
 
 def _list_gaps(view: View) -> dict[str, str]:
-    """Map the selected claims that backups do not copy to the reason."""
+    """Map the selected PVCs that backups cannot include to the reason."""
     wanted = view.spec.backup.volumes
     gaps = {}
     for claim in volumes.read_claims(view) or ():

@@ -59,7 +59,7 @@ def check_addresses(view: View) -> Iterator[Finding]:
 
 
 def check_source_ranges(view: View) -> Iterator[Finding]:
-    """Name each Service that admits more clients than its ranges say."""
+    """Report each Service that allows clients outside its source ranges."""
     head, services = _read_list(view, BALANCERS)
     if services is None or not any(name in RULES for name in view.addons):
         return

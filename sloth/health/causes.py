@@ -1,4 +1,4 @@
-"""Tells causes from what follows from them, for `status`, `health` and the messages of `maintain`."""
+"""Separates root causes from their effects, for `status`, `health` and the messages of `maintain`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class Causes:
 
 
 def find_causes(view: View, problems: Sequence[Finding]) -> Causes:
-    """Sort the problems. One that is not known to follow from another stands for itself."""
+    """Sort the problems into node failures, effects and others. A problem not known to follow from another is independent."""
     down: dict[str, Finding] = {}
     for finding in sorted(filter(_is_node_fault, problems), key=lambda each: _SYMPTOMS.get(each.code, 0)):
         down.setdefault(finding.subject, finding)
@@ -45,7 +45,7 @@ def find_causes(view: View, problems: Sequence[Finding]) -> Causes:
 
 
 def is_static_pod(finding: Finding) -> bool:
-    """Whether it is about a part of one node's control plane. The kubelet appends its node to the name of such a pod."""
+    """Return whether the finding is about a node's static control-plane pod, whose name the kubelet ends with the node's name."""
     return finding.area == "pods" and any(finding.subject.endswith(f"-{node}") for node in finding.nodes)
 
 

@@ -48,7 +48,7 @@ class Certificate:
 
 
 def question(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
-    """Shell text that prints `cert.PATH=BASE64` (DER, the file's first certificate), or `missing`. Only reads."""
+    """Return a read-only script that prints `cert.PATH=BASE64` (DER of a file's first certificate) or `missing` per file."""
     mine = [each for each in files if control_plane or not each.control_plane]
     pem = " ".join(quote(each.path) for each in mine if not each.kubeconfig)
     conf = " ".join(quote(each.path) for each in mine if each.kubeconfig)
@@ -68,7 +68,7 @@ def question(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
 
 
 def read(node: str, facts: Facts, files: Sequence[CertificateFile], *, control_plane: bool) -> list[Certificate]:
-    """Parse a node's answer, in the order of `files`."""
+    """Parse the certificates in a node's facts, in the order of `files`."""
     mine = [each for each in files if control_plane or not each.control_plane]
     return [_read(node, each, facts.get(_KEY + each.path)) for each in mine]
 
@@ -125,7 +125,7 @@ def _line(each: Certificate, now: float) -> dict[str, Any]:
 
 
 def certificates(view: View) -> Iterator[Finding]:
-    """One line per node for the certificate that expires first, and one for each problem."""
+    """Yield a finding for each certificate problem, or else for the certificate that expires first on the node."""
     if not view.certificates:
         return
     for lease in view.leases:

@@ -1,4 +1,4 @@
-"""Rules for the clients of the mesh: who is let in, whose file is outdated, and when each was last seen."""
+"""Health rules for mesh clients: which are allowed, which have an outdated file, and when each was last seen."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ AREA = "clients"
 
 
 def check_clients(view: View) -> Iterator[Finding]:
-    """A client that is switched off is healthy."""
+    """Check that each mesh client is allowed as the spec says, and has a current file. A switched-off client is healthy."""
     for node, guests in view.guests.revoked.items():
         if not view.admitted.get(node):
             summary = f"{node} was unreachable at the last `up`, so it still lets in {', '.join(guests)} whenever it runs"
@@ -49,7 +49,7 @@ def _describe_handshake(row: Mapping[str, Any]) -> str:
 
 
 def list_clients(view: View) -> list[dict[str, Any]]:
-    """List a row for each client of the spec, then for each other client that a node lets in. `handshake` is in seconds ago."""
+    """List a row for each client in the spec, then for each other client that a node allows. `handshake` is an age in seconds."""
     seen: dict[str, dict[str, Guest]] = {}  # public key -> node -> what it says
     for node, admitted in view.admitted.items():
         for key, guest in admitted.clients.items() if admitted else ():
@@ -90,7 +90,7 @@ def _describe_client(view: View, client: Client, nodes: Mapping[str, Guest]) -> 
 
 
 def _has_present_key(view: View, nodes: Mapping[str, Guest]) -> bool:
-    """Whether it has shaken hands with a node since that got its key: somebody may have corrected the file by hand."""
+    """Return whether the client had a handshake with a node since the node got its key. Its file may have been fixed by hand."""
     for node, guest in nodes.items():
         key_age = view.fact(node).get("mesh.key_age")
         if guest.handshake is not None and key_age.isdigit() and guest.handshake < int(key_age):

@@ -31,7 +31,7 @@ def ask_for_damage(distribution: Distribution) -> str:
 
 
 def find_sign(fact: Facts) -> str:
-    """Return the sign of damage in containerd's log, or "". What precedes a good start does not count."""
+    """Return the log message that shows damage to containerd's database, or "". Lines before a successful start are ignored."""
     for run in reversed(fact.get(_LOG).split(_START)):
         if sign := damage(run) or "".join(_CONTRADICTION.findall(run)[:1]):
             return sign[:100]

@@ -34,7 +34,7 @@ _KUBERNETES = re.compile(r"\b[IWE]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ \w+\.go:\d+\]")
 
 
 def damage(words: str) -> str:
-    """The newest sign of damaged data in these lines, as the program wrote it; "" if there is none."""
+    """Return the newest message in the log text `words` that shows damaged data, as the program wrote it; "" if there is none."""
     # Some builds of Go's protobuf write a no-break space after "proto:" (protobuf-go, internal/errors/errors.go).
     lines = words.replace("\N{NO-BREAK SPACE}", " ").splitlines()
     found = [match[0] for line in lines if not _KUBERNETES.search(line) and (match := _SIGNS.search(line))]

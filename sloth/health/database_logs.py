@@ -1,4 +1,4 @@
-"""Rules for the WAL archives of databases: what would be lost if all nodes were lost now?"""
+"""Health rules for the WAL archives of databases. They report the writes that would be lost if all nodes were lost now."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class _Database:
 
     @property
     def is_covered(self) -> bool:
-        """Whether the archive has a base backup. If the backup location was not read, the node's report counts."""
+        """Whether the WAL archive has a full backup. If the backup location was not read, the node's report decides."""
         if not self.is_location_read:
             return self.report.archive != "-" and (self.report.state != "shipped" or self.report.need == "-")
         return self.base is not None and self.base.log == self.report.archive
@@ -50,7 +50,7 @@ class _Database:
 
     @property
     def is_down(self) -> bool:
-        """Whether its node has stopped. A database whose WAL was stored after that time has outlived its kubelet."""
+        """Whether the database's node has stopped. If WAL was stored after that time, the database has outlived its kubelet."""
         return self.down_since > max(self.stored_until, self.report.safe)
 
     @property

@@ -37,7 +37,7 @@ class Member:
 
 
 def members(view: View) -> tuple[Member, ...]:
-    """The members in the view with the most answers."""
+    """Return the etcd members as reported by the node that has responses from the most members."""
     statuses = dict(view.spoken(STATUS))
     lists = dict(view.spoken(MEMBERS))
     best: tuple[Member, ...] = ()
@@ -49,7 +49,7 @@ def members(view: View) -> tuple[Member, ...]:
 
 
 def count_spare(voters: Sequence[Member]) -> int:
-    """How many more may fail; negative without a quorum."""
+    """Return how many more voting members may fail without losing the quorum; negative if there is no quorum."""
     return sum(each.answered for each in voters) - (len(voters) // 2 + 1)
 
 
@@ -101,7 +101,7 @@ def _number(value: Any) -> int:
 
 
 def responding_nodes(view: View) -> frozenset[str]:
-    """Nodes whose own member answers them, with or without quorum."""
+    """Return the nodes whose own etcd member responds to them, with or without a quorum."""
     own = {lease.name: lease.mesh_address for lease in view.servers}
     return frozenset(
         name
@@ -111,7 +111,7 @@ def responding_nodes(view: View) -> frozenset[str]:
 
 
 def find_member(found: tuple[Member, ...], address: str) -> Member | None:
-    """The member with that mesh address as its peer."""
+    """Return the member whose peer URL has the mesh address `address`."""
     return next((each for each in found if address in {_host(url) for url in each.peers}), None)
 
 
@@ -124,7 +124,7 @@ def leader(view: View) -> str:
 
 
 def etcd(view: View) -> Iterator[Finding]:
-    """Each control-plane node needs a voting member that answers; there must be one leader and free space."""
+    """Check that each control-plane node has a responding voting member, and that etcd has one leader and free space."""
     if not view.etcd:
         return
     found = members(view)
@@ -148,7 +148,7 @@ def _find_node(view: View, member: Member) -> str:
 
 
 def _strangers(view: View, found: tuple[Member, ...]) -> Iterator[Finding]:
-    """Nodes without a member, and members without a node, matched by address, because distributions choose the names."""
+    """Report nodes without a member, and members without a node. They are matched by address: distributions choose names."""
     ours = {lease.mesh_address: lease.name for lease in view.servers}
     there = {_host(url) for each in found for url in each.peers}
     for address, name in ours.items():

@@ -1,4 +1,4 @@
-"""Short ways to write the findings of `sloth health`. An area is a row of the table in docs/reference/health.md."""
+"""Shorthand constructors for the findings of `sloth health`. An area is a row of the table in docs/reference/health.md."""
 
 from __future__ import annotations
 
@@ -33,17 +33,17 @@ def healthy(area: str, subject: str, summary: str) -> Finding:
 
 
 def warning(area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
-    """It works, but needs attention."""
+    """Return a finding for a subject that works, but needs attention."""
     return report(Severity.WARNING, area, subject, summary, then, code=code)
 
 
 def unknown(area: str, subject: str, summary: str, then: str | Repair, *, code: str = "not-read") -> Finding:
-    """It could not be read."""
+    """Return a finding for a subject that could not be read."""
     return report(Severity.UNKNOWN, area, subject, summary, then, code=code)
 
 
 def critical(area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
-    """It does not work."""
+    """Return a finding for a subject that does not work."""
     return report(Severity.CRITICAL, area, subject, summary, then, code=code)
 
 

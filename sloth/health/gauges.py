@@ -1,4 +1,4 @@
-"""Measurements that no rule judges: round trips in the mesh, CPU and memory in use. They take a second, so only servers ask."""
+"""Measures mesh round trips, and CPU and memory usage. No rule checks these. They take a second, so only servers request them."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ _FASTEST = re.compile(r"min/avg/max\S* = (\d+(?:\.\d+)?)/")
 
 
 def measure_round_trip(view: View, one: str, other: str) -> float | None:
-    """Milliseconds. The fastest ping of both ends, because the first may have waited for a handshake."""
+    """Return the fastest ping from either node in milliseconds, because the first ping may have waited for a handshake."""
     found = (read_ping(view, one, other), read_ping(view, other, one))
     return min((each for each in found if each is not None), default=None)
 
 
 def read_ping(view: View, node: str, peer: str) -> float | None:
-    """Milliseconds of the fastest ping from this node."""
+    """Return the fastest ping from `node` to `peer` in milliseconds."""
     found = _FASTEST.search(view.fact(node).get(f"ping.{peer}"))
     return float(found[1]) if found else None

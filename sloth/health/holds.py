@@ -22,7 +22,7 @@ def ask_for_holds(kubectl: str) -> str:
 
 
 def check_holds(view: View) -> Iterator[Finding]:
-    """Name each stopped workload. It is critical once its hold has expired, since a timer should have started it."""
+    """Report each workload that a backup has stopped. Critical once its hold has expired, as a timer should have started it."""
     answers = [text.strip().split("\n") for _, text in view.spoken(HOLDS)]
     complete = [lines[:-1] for lines in answers if lines[-1] == _END]
     if not complete:

@@ -105,7 +105,7 @@ def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
 
 
 def clocks(view: View) -> Iterator[Finding]:
-    """Compare the nodes' clocks, which certificates, leases and logs depend on, and this machine's."""
+    """Compare the nodes' clocks with each other and with this machine's. Certificates, leases and logs depend on them."""
     offsets = view.clock_offsets
     middle = median(offsets.values()) if offsets else 0.0
     for name in view.names:
@@ -142,13 +142,13 @@ def versions(view: View) -> Iterator[Finding]:
 
 
 def _plain(version: str) -> str:
-    """`v1.36.3` for `v1.36.3+k3s1` and `1.36.3`."""
+    """Reduce a version to its numbers: `1.36.3` for both `v1.36.3+k3s1` and `1.36.3`."""
     found = re.search(r"\d+\.\d+\.\d+", version)
     return found[0] if found else version
 
 
 def kernels(view: View) -> Iterator[Finding]:
-    """Name what the host has undone of sloth's settings."""
+    """Report host settings that differ from sloth's setup: swap, kernel modules, sysctls and firewall rules."""
     for name in view.names:
         fact = view.fact(name)
         if is_unfinished(fact):

@@ -1,4 +1,4 @@
-"""Rules for links to other clusters: what nodes report, and whether both records agree."""
+"""Health rules for links to other clusters. They check what the nodes report, and whether the states of both clusters agree."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ AREA = "links"
 
 
 def links(view: View) -> Iterator[Finding]:
-    """A silent link is a warning: the cluster itself works."""
+    """Check the links to other clusters. An unreachable link is only a warning, because the cluster itself works."""
     missing: set[str] = set()
     for node in view.names:
         fact = view.fact(node)
@@ -72,7 +72,7 @@ def _check_link(view: View, state: LinkState) -> Iterator[Finding]:
 
 
 def _check_silence(state: LinkState, to_services: Mapping[str, str]) -> Iterator[Finding]:
-    """`to_services`: what each node says of the peer that takes its calls to Services."""
+    """Report unreachable pairs of a link. `to_services` is each node's status of the peer that takes its calls to Services."""
     name = state.link.name
     cut_off = [node for node, verdict in to_services.items() if verdict == "silent"]
     if cut_off:
@@ -123,7 +123,7 @@ def _check_former_links(view: View) -> Iterator[Finding]:
 
 
 def check_linked_records(view: View) -> Iterator[Finding]:
-    """Compare the record with those of linked clusters in the same store."""
+    """Compare the cluster's state with the states of linked clusters in the same store."""
     for name, other in view.linked_records.items():
         if isinstance(other, SlothError):
             yield unknown(AREA, name, f"its state cannot be read: {other.summary}", f"sloth status --cluster {name}")
@@ -132,7 +132,7 @@ def check_linked_records(view: View) -> Iterator[Finding]:
 
 
 def compare_records(own: Record, name: str, other: Record | None) -> Iterator[Finding]:
-    """Each side knows the other's nodes as of its own last `up`."""
+    """Report outdated links between two states. Each cluster knows the other's nodes as of its own last `up`."""
     if other is None:
         yield warning(
             AREA,

@@ -17,7 +17,7 @@ from sloth.model.words import format_age
 
 
 def check_control_plane(view: View) -> Iterator[Finding]:
-    """The cloud must report the cluster as working, and its API must answer."""
+    """Check that the cloud reports the cluster as working, and that the cluster's API responds."""
     if not view.managed:
         return
     if seen := view.managed.at_cloud:
@@ -71,7 +71,7 @@ def check_claims(view: View) -> Iterator[Finding]:
 
 
 def check_versions(view: View) -> Iterator[Finding]:
-    """Spec, control plane and pools must have one minor, which the cloud still supports."""
+    """Check that the spec, control plane and pools have the same minor version, and that the cloud still supports it."""
     if not view.managed or not view.managed.minor:
         return
     runs, asked = view.managed.minor, view.managed.asked_minor

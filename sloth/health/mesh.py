@@ -34,7 +34,7 @@ SAMPLED_PROBE = f"{PROBE.rstrip()} | shuf -n {SAMPLE}\n"
 
 
 def mesh(view: View) -> Iterator[Finding]:
-    """The active configuration must match the files, and all pairs must be connected."""
+    """Check that each node's active mesh configuration matches its files, and that all pairs of nodes are connected."""
     if is_on_tailnet(view):
         yield from tailnet(view)
         return
@@ -63,7 +63,11 @@ def _node(view: View, name: str) -> Iterator[Finding]:
 
 
 def _check_addresses(view: View) -> Iterator[Finding]:
-    """Name a stale address only where a pair suffers: one that a host lacks may also be a floating or a forwarded one."""
+    """Report wrong addresses.
+
+    A stale address is reported only if a pair is affected, because an address that a host lacks may also be floating or
+    forwarded.
+    """
     troubled = {name for pair in list_reported_pairs(view, _SILENT, "mesh.relay.") for name in pair}
     for node in view.nodes:
         machine, fact = node.machine, view.fact(node.name)
@@ -81,7 +85,7 @@ def _check_addresses(view: View) -> Iterator[Finding]:
 
 
 def _check_keepalives(view: View) -> Iterator[Finding]:
-    """Find hosts behind NAT that do not keep it open. Pings cannot: the host's own would open it for those of its peers."""
+    """Report hosts behind NAT that send no keepalives. Pings cannot show this: the host's own pings would open the NAT."""
     nodes = {node.name: node for node in view.nodes}
     for name, node in nodes.items():
         fact = view.fact(name)
@@ -104,7 +108,7 @@ def list_reported_pairs(view: View, *prefixes: str) -> list[tuple[str, str]]:
 
 
 def _pairs(view: View) -> Iterator[Finding]:
-    """Each pair once, by the answers of both ends. A pair that neither end has tested recently is unknown."""
+    """Check each pair once, using the reports of both nodes. A pair that neither node has tested recently is unknown."""
     faults = {pair: _find_fault(view, *pair) for pair in list_reported_pairs(view, _SILENT, "mesh.narrow.")}
     yield from filter(None, faults.values())
     failed = {(min(pair), max(pair)) for pair, fault in faults.items() if fault}
@@ -148,7 +152,7 @@ def pings_all_peers(view: View) -> bool:
 
 
 def _relays(view: View) -> Iterator[Finding]:
-    """Relayed pairs that should be direct, and those that could not go on without their relay."""
+    """Report relayed pairs that should be direct, and pairs that depend on a single relay."""
     alone: Counter[str] = Counter()
     for (one, other), (relay, why) in relayed_pairs(view).items():
         if why == _BLOCKED:
@@ -167,7 +171,7 @@ def _relays(view: View) -> Iterator[Finding]:
 
 
 def relayed_pairs(view: View) -> dict[tuple[str, str], tuple[str, str]]:
-    """Pair, in the order of the nodes -> its relay, and why it needs one. Pairs that do not answer are only trying one."""
+    """Map each relayed pair, in node order, to its relay and the reason. Unreachable pairs only try a relay, and are omitted."""
     nodes, place, found = {node.name: node for node in view.nodes}, {name: n for n, name in enumerate(view.names)}, {}
     for name, node in nodes.items():
         for peer, relay in view.fact(name).below("mesh.relay.").items():
@@ -178,7 +182,7 @@ def relayed_pairs(view: View) -> dict[tuple[str, str], tuple[str, str]]:
 
 
 def _explain_relay(view: View, one: Node, other: Node) -> str:
-    """Neighbours find each other as long as one has the address that the other was given."""
+    """Explain why two nodes need a relay. Neighbours find each other as long as one has the address that the other was given."""
     if any(lacks_private_address(node, view.spec, view.fact(node.name)) for node in (one, other)):
         return "a node lacks its private address"
     stale = [bool(find_new_address(node.machine, view.fact(node.name))) for node in (one, other)]
@@ -188,12 +192,12 @@ def _explain_relay(view: View, one: Node, other: Node) -> str:
 
 
 def pairs(view: View) -> list[dict[str, Any]]:
-    """A row per pair, if every node pings all others: the rows of `sloth mesh status`."""
+    """Return the rows of `sloth mesh status`, one per pair; no rows unless every node pings all others."""
     return list(all_pairs(view)) if pings_all_peers(view) else []
 
 
 def all_pairs(view: View) -> Iterator[dict[str, Any]]:
-    """A row per pair. What no end has measured is None; `handshake` is in seconds ago, `round_trip` in milliseconds."""
+    """Yield a row per node pair. Unmeasured values are None; `handshake` is an age in seconds, `round_trip` in milliseconds."""
     if is_on_tailnet(view):
         yield from tailnet_pairs(view)
         return
@@ -229,7 +233,7 @@ def _ages(view: View, one: str, other: str) -> list[int]:
 
 
 def _tried(view: View, node: str, peer: str) -> bool:
-    """Whether this end knows the peer's state: by a ping, or by a recent handshake."""
+    """Return whether `node` knows the state of `peer`, from a ping or a recent handshake."""
     if pings_all_peers(view) or view.fact(node).get(f"mesh.path.{peer}"):
         return True
     age = view.fact(node).get(f"mesh.seen.{peer}")

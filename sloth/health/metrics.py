@@ -1,4 +1,4 @@
-"""One probe of a cluster as Prometheus gauges. `node_metrics` writes some of them on nodes, under the same names."""
+"""Converts a cluster's health check into Prometheus gauges. `node_metrics` writes some of them on nodes, under the same names."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ class Sample(NamedTuple):
 
 
 def list_samples(view: View) -> list[Sample]:
-    """List all gauges. What is unknown has no sample."""
+    """List the samples of all gauges. An unknown value has no sample."""
     backups = [*_backups(view, view.record, view.backups), *_claims(find_copy_times(view))]
     return [*_health(view), *_mesh(view), *_etcd(view), *_certificates(view), *backups]
 
@@ -150,6 +150,6 @@ def _backups(view: View, record: Record, recent: Recent) -> Iterator[Sample]:
 
 
 def _claims(copy_times: Mapping[str, int]) -> Iterator[Sample]:
-    """A copy that cannot be seen counts as none, so that an alert fires."""
+    """Yield the time of each PVC's newest volume backup. A backup that cannot be seen counts as missing, so an alert fires."""
     for claim, taken in copy_times.items():
         yield Sample("sloth_backup_claim_timestamp_seconds", {"claim": claim}, taken)

@@ -19,7 +19,7 @@ _TEXTS = Texts(__package__)
 
 
 def write_script(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
-    """It asks what `sloth health` asks, with the same shell text."""
+    """Render the script that writes a node's metrics. It runs the same shell probes as `sloth health`."""
     from sloth.health.metrics import BACKUP_PROBE, CLAIMS_PROBE, DUE_PROBE
 
     backups = BACKUP_PROBE + CLAIMS_PROBE + DUE_PROBE if control_plane else ""
@@ -44,7 +44,7 @@ def install_steps(files: Sequence[CertificateFile], *, control_plane: bool) -> l
 
 
 def remove_step(stamp: str) -> Do:
-    """`stamp`: the path of the installation's stamp, which goes last."""
+    """Return the step that removes the metrics timer. `stamp` is the path of the installation's stamp, which is deleted last."""
     stop = f"systemctl disable -q --now {_TIMER} 2>/dev/null; systemctl stop {_SERVICE} 2>/dev/null"
     delete = f"rm -f {_UNITS}/{_TIMER} {_UNITS}/{_SERVICE} {SCRIPT} {FILE}"
     return Do(title="stop reporting to the addon monitoring", run=f"{stop}; {delete} && systemctl daemon-reload && rm -f {stamp}")

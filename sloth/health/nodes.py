@@ -36,7 +36,7 @@ class KubeNode:
 
 
 def read(text: str) -> dict[str, KubeNode]:
-    """Parse nodes by name; skip other lines."""
+    """Parse kubectl's node listing into nodes by name. Other lines are skipped."""
     found = {}
     for line in text.splitlines():
         cells = [*line.split("\t"), "", ""]  # empty last columns may have been stripped
@@ -53,12 +53,12 @@ def read(text: str) -> dict[str, KubeNode]:
 
 
 def known_to_kubernetes(view: View) -> dict[str, KubeNode]:
-    """The nodes according to the first control-plane node with an answer."""
+    """Return the Kubernetes nodes as listed by the first control-plane node that responded."""
     return next((read(text) for _, text in view.spoken(NODES)), {})
 
 
 def readiness(view: View) -> dict[str, str]:
-    """Node name -> `Ready` or `NotReady`, according to the first control-plane node with an answer."""
+    """Map each node's name to `Ready` or `NotReady`, according to the first control-plane node that responded."""
     for _, text in view.spoken("kube.nodes"):
         return dict(word.rpartition(":")[::2] for word in text.split())
     return {}
@@ -86,7 +86,7 @@ def machines(view: View) -> Iterator[Finding]:
 
 
 def nodes(view: View) -> Iterator[Finding]:
-    """Every node must answer, be a Ready member, and have active services."""
+    """Check that every node responds, is a Ready member of Kubernetes, and has active services."""
     ready = readiness(view)
     seen = known_to_kubernetes(view)
     ready |= dict.fromkeys(list_unregistered(view.record, view.facts), _DELETED)
@@ -160,7 +160,7 @@ def uncordon(name: str) -> Repair:
 
 
 def check_exclusion(name: str, exclusion: str, *, cordoned: bool) -> Iterator[Finding]:
-    """An uncordoned node must not have a drain's label, which `kubectl uncordon` leaves behind."""
+    """Warn if an uncordoned node still has a drain's label that excludes it from load balancers, as after `kubectl uncordon`."""
     if exclusion == BY_DRAIN and not cordoned:
         summary = "it is uncordoned, but still excluded from load balancers since its drain"
         yield warning("nodes", name, summary, uncordon(name), code="node-excluded")

@@ -1,4 +1,4 @@
-"""What was read of an application: the input of its rule."""
+"""Defines the data that is read from an application, and that the application's health rules evaluate."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Visit:
 
 @dataclass(frozen=True, kw_only=True)
 class Site:
-    """An application's Ingress, and what a request through it gave."""
+    """An application's Ingress, and the result of a request through the Ingress."""
 
     domains: Sequence[str]
     path: str = ""  # below them, without a slash at its end
@@ -81,7 +81,7 @@ class Process:
 
 @dataclass(frozen=True, kw_only=True)
 class Observation:
-    """One application or standalone database, beyond the counts of pods, which are listed with those of all addons."""
+    """The observed state of an application or standalone database, except pod counts, which are listed for all addons."""
 
     namespace: str = ""
     image: str = ""  # that the site serves
@@ -104,5 +104,5 @@ class Observation:
 
 
 def collect_tallies(observed: Mapping[str, Observation]) -> dict[str, Tally]:
-    """Return the tallies of the applications whose requests were counted."""
+    """Return the request counts of each application whose requests were counted."""
     return {name: seen.site.tally for name, seen in observed.items() if seen.site and seen.site.tally}

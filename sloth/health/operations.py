@@ -21,7 +21,7 @@ _WITH_OWN_ENDING = ("volumes/half-replaced", "backup/restore-unfinished")  # the
 
 
 def check_unfinished(view: View) -> Iterator[Finding]:
-    """Name each operation that is half done, and what silent nodes have missed."""
+    """Report each unfinished operation, and the changes that unreachable nodes have missed."""
     operations = [(error.summary, error.hint) for error in view.unfinished]
     keys = encryption.parse(view.record.encryption)
     if keys and not keys.settled and not (view.record.goal or operations):  # `up` and a restore also change the keys
@@ -44,7 +44,7 @@ def check_unfinished(view: View) -> Iterator[Finding]:
 
 
 def describe_goal(record: Record) -> str:
-    """Say what is left of a change of nodes; "" if there is none."""
+    """Describe what remains of a pending change of nodes; "" if there is none."""
     goal = record.goal or Goal()
     going = [name for name, node in record.nodes.items() if node.leaving or node.successors or name in goal.spares]
     left = {
@@ -67,7 +67,7 @@ def ask_for_restores(kubectl: str) -> str:
 
 
 def check_restores(view: View) -> Iterator[Finding]:
-    """Name each namespace whose restore is not finished. Its hint continues with the same backup."""
+    """Report each namespace whose restore is not finished. The hint continues the restore with the same backup."""
     for word in next((text for _, text in view.spoken(RESTORING)), "").split():
         namespace, _, backup = word.partition("=")
         if cluster_of(backup):

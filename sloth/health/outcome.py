@@ -1,4 +1,4 @@
-"""The outcome of a look at a cluster: its exit code is that of the severity."""
+"""Converts a health report into a command's outcome, whose exit code follows the report's severity."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def outcome_of(kind: str, data: dict[str, Any], report: Report, show: Callable[[Options], None]) -> Outcome:
-    """The outcome with the severity's exit code. Warnings stay warnings; worse findings become errors."""
+    """Build a command's outcome with the severity's exit code. Warnings stay warnings; worse findings become errors."""
     from sloth.errors import ManyErrors
     from sloth.model.severity import Severity
 

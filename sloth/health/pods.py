@@ -48,17 +48,17 @@ class Pod:
 
     @property
     def workload(self) -> str:
-        """Its workload; a static pod is its own."""
+        """The pod's workload. A static pod is its own workload."""
         return self.name if self.kind in ("Node", "") else f"{self.kind} {self.owner}"
 
     @property
     def family(self) -> str:
-        """What its pods are counted by. The ReplicaSets of a Deployment differ in the last part of their names."""
+        """The key by which pods are grouped. It omits the last part of a ReplicaSet's name, which varies within a Deployment."""
         return self.workload.rsplit("-", 1)[0] if self.kind == "ReplicaSet" else self.workload
 
 
 def read(text: str) -> list[Pod]:
-    """Parse pods; skip other lines."""
+    """Parse kubectl's pod listing. Other lines are skipped."""
     rows = (line.split("\t") for line in text.splitlines())
     return [
         Pod(
@@ -89,7 +89,7 @@ def _parse_restarted(column: str) -> Iterator[Map]:
 
 
 def check_crashes(view: View) -> Iterator[Finding]:
-    """Name the workloads with a pod that is ready between two crashes."""
+    """Report the workloads with a pod that is ready between two crashes."""
     now = datetime.fromtimestamp(view.cluster_now, UTC)
     found = next((read(text) for _, text in view.spoken(PODS)), [])
     looping = [pod for pod in found if pod.ready and list_looping({"status": {"containerStatuses": pod.restarted}}, now)]
@@ -99,7 +99,7 @@ def check_crashes(view: View) -> Iterator[Finding]:
 
 
 def pods(view: View) -> Iterator[Finding]:
-    """Critical if no pod of a workload is ready, a warning if some are not."""
+    """Check the pods of kube-system. Critical if no pod of a workload is ready, and a warning if some pods are not ready."""
     if not view.kubectl:
         return
     found = next((read(text) for _, text in view.spoken(PODS)), [])
@@ -117,7 +117,7 @@ def pods(view: View) -> Iterator[Finding]:
 
 
 def name_owner(workload: str) -> str:
-    """Return the Deployment of a `Pod.workload` that is a ReplicaSet, and any other as it is."""
+    """Return the Deployment if `workload` is a ReplicaSet, and any other workload unchanged."""
     kind, _, name = workload.partition(" ")
     return f"Deployment {name.rsplit('-', 1)[0]}" if kind == "ReplicaSet" else workload
 
@@ -156,7 +156,7 @@ def _check_workload(group: Sequence[Pod]) -> Iterator[Finding]:
 
 
 def key_of_pods(namespace: str) -> str:
-    """Return the key of the answer that lists a namespace's pods."""
+    """Return the key of the fact that lists a namespace's pods."""
     return PODS if namespace == NAMESPACE else f"{PODS}.{namespace}"
 
 

@@ -1,4 +1,4 @@
-"""One probe of a cluster for programs: the checks of `sloth health`, with risks and measurements."""
+"""Builds the result of a cluster's health check for programs: the findings of `sloth health`, with risks and measurements."""
 
 from __future__ import annotations
 
@@ -143,7 +143,7 @@ def summarize(view: View, regions: Mapping[str, str]) -> Probe:
 
 
 def _list_links(view: View) -> list[Link]:
-    """All pairs; in clusters where each node pings a sample, those that were tried."""
+    """List the mesh connection of each pair of nodes. If each node pings only a sample, list only the tested pairs."""
     answers = {tuple(row["nodes"]): row["answers"] for row in pairs(view)}
     relayed, links = relayed_pairs(view), []
     for one, other in answers or list_reported_pairs(view, "ping.", "mesh.silent."):

@@ -1,4 +1,4 @@
-"""Applies all rules to a view."""
+"""Applies all health rules to the data read from a cluster, and collects the findings in a report."""
 
 from __future__ import annotations
 

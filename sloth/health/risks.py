@@ -1,4 +1,4 @@
-"""Rules for what works now and may be meant, but would not survive a failure or the next `up`."""
+"""Health rules for conditions that work now and may be intended, but would not survive a failure or the next `up`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def check_control_plane_count(view: View) -> Iterator[Finding]:
 
 
 def check_stamps(view: View) -> Iterator[Finding]:
-    """Name the nodes on which somebody has changed sloth's files."""
+    """Report the nodes on which somebody has changed files that sloth manages."""
     for name in view.names:
         stages = [stage for stage, said in view.fact(name).below("stamp.").items() if said.endswith(" drift")]
         if stages:
@@ -37,7 +37,7 @@ def check_stamps(view: View) -> Iterator[Finding]:
 
 
 def check_shutdown(view: View) -> Iterator[Finding]:
-    """Name the nodes whose running kubelet is set up to end pods at a shutdown, and would not hear of one."""
+    """Report the nodes whose running kubelet is configured for graceful shutdown, but would not be notified of a shutdown."""
     running = [name for name in view.names if not {"inactive", "failed"} & set(view.fact(name).below("unit.").values())]
     if names := [name for name in running if view.fact(name).get("shutdown") == "abrupt"]:
         summary = f"a shutdown of {name_some(names)} would not wait for pods: the kubelet holds no lock at systemd-logind"

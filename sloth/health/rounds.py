@@ -1,4 +1,4 @@
-"""The last round of `sloth maintain`, the next window, and the rule that rounds must go on."""
+"""Reports the last run of `sloth maintain` and the next window, and checks that maintenance runs continue."""
 
 from __future__ import annotations
 
@@ -34,19 +34,19 @@ class Rounds:
 
 
 def read_round_state(view: View) -> RoundState:
-    """Return the newest of this computer's copy and those of the control-plane nodes."""
+    """Return the newest maintenance state among those on this computer and on the control-plane nodes."""
     return read_newest([view.local_round, *(text for _, text in view.spoken("round.state"))])
 
 
 def is_updating_hosts(view: View) -> bool:
-    """Return whether a recent round has begun to update hosts, and goes on without a person."""
+    """Return whether a recent maintenance run has begun to update hosts, and will continue unattended."""
     state = read_round_state(view)
     is_recent = view.spec.has_rounds and view.now - state.at < _OVERDUE
     return find_own_job(view.record) == "os" and is_recent and state.jobs[:1] == ["os"] and not state.halt
 
 
 def describe_rounds(view: View) -> Rounds | None:
-    """Return what `status` and the page show; None if the cluster has no rounds."""
+    """Return the maintenance status for `status` and the web UI; None if the cluster has no maintenance runs."""
     state, maintenance = read_round_state(view), view.spec.maintenance
     if not (view.spec.has_rounds or state.at):
         return None
@@ -61,7 +61,7 @@ def describe_rounds(view: View) -> Rounds | None:
 
 
 def summarize_rounds(view: View) -> str:
-    """Name the last round and the next window, briefly enough to share a line; "" if the cluster has no rounds."""
+    """Summarize the last maintenance run and the next window in part of a line; "" if the cluster has no maintenance runs."""
     rounds = describe_rounds(view)
     if rounds is None:
         return ""
@@ -76,7 +76,7 @@ def _describe_last(view: View, at: int) -> str:
 
 
 def check_rounds(view: View) -> Iterator[Finding]:
-    """Rounds must go on, and their messages must arrive."""
+    """Check that maintenance runs continue, and that their messages are delivered."""
     state, spec = read_round_state(view), view.spec
     yield from _check_timers(view, state)
     since = state.at or (view.record.history.at if view.record.round_key else 0)  # the timer may never have worked

@@ -1,4 +1,4 @@
-"""The rules of a cluster. `status`, `health`, the page, the assistant and metrics all get their findings from this list.
+"""Lists all health rules. `status`, `health`, the web UI, the assistant and metrics all get their findings from this list.
 
 To add one, write a function from a `View` to findings, add a row here, and explain its codes in docs/reference/findings.md.
 Two checks are outside the list. apt takes seconds, so only `sloth health` asks for OS updates. The sites' DNS records are
@@ -36,7 +36,7 @@ EVERY = OWN | MANAGED
 
 @dataclass(frozen=True)
 class Rule:
-    """One check, and what it needs."""
+    """A health check, with the probe that it needs and the kinds of clusters to which it applies."""
 
     check: Callable[[View], Iterable[Finding]]
     probe: str = ""  # shell text for every node, which prints the `key=value` lines that the check reads

@@ -1,4 +1,4 @@
-"""Tells a node that may be dead from one that only this record cannot log in to."""
+"""Distinguishes a node that may be down from a node that only refuses the login keys in this state."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from sloth.model.gone_node import REFRESH
 
 
 def is_login_refused(view: View, name: str) -> bool:
-    """Whether a host answers at the node's address, but with keys that the record may be too old to know."""
+    """Return whether a host responds at the node's address, but with keys that the state may be too old to know."""
     code = view.fact(name).get(SILENT_CODE)
     is_shut_out = bool(view.record.node(name).host_keys) and not any(view.answered(lease.name) for lease in view.servers)
     return code == "connect/host-key-mismatch" or (code == "connect/auth-refused" and is_shut_out)

@@ -62,7 +62,7 @@ def _parse_object(row: Sequence[str]) -> Map:
 
 
 def check_system(view: View) -> Iterator[Finding]:
-    """Judge kube-system by its pods and by its workloads. Pods tell the present, and workloads tell what is missing."""
+    """Check kube-system by its pods, which show the current state, and by its workloads, which show what is missing."""
     is_asked = not view.managed.api_error if view.managed else view.kubectl
     if not is_asked:
         return
@@ -81,7 +81,7 @@ def check_system(view: View) -> Iterator[Finding]:
 
 
 def find_dns_outage(server: Map) -> Finding | None:
-    """Judge one workload of the cluster's DNS. None if it has a ready pod."""
+    """Return a finding if a workload of the cluster's DNS has no ready pod, and otherwise None."""
     ready, wanted = count_pods(server)
     if wanted and ready:
         return None
@@ -125,7 +125,7 @@ def _check_api_services(view: View, objects: Sequence[Map]) -> Iterator[Finding]
 
 
 def _check_kube_proxy(view: View, workloads: Sequence[Map]) -> Iterator[Finding]:
-    """Only kubeadm has the DaemonSet for certain. The owner of another pod network may have let that take its place."""
+    """Check that the DaemonSet kube-proxy has pods. Only kubeadm always has it, and another pod network may replace it."""
     network = view.spec.network
     if view.spec.kubernetes.distribution != "kubeadm" or not network.kube_proxy.enabled or network.cni != "mesh":
         return
@@ -140,7 +140,7 @@ def _report_missing(subject: str, summary: str) -> Finding:
 
 
 def _check_counts(view: View, workloads: Sequence[Map], of_pods: Sequence[Finding]) -> Iterator[Finding]:
-    """Name the sick workloads of which neither their pods nor their addon's rule say as much."""
+    """Report the unhealthy workloads that neither their pods' findings nor their addon's rule already report."""
     for item in workloads:
         state = read_state(item)
         if not is_sick(state.tone) or state.code not in pods.WORKLOAD_CODES:

@@ -19,7 +19,7 @@ def is_on_tailnet(view: View) -> bool:
 
 
 def tailnet(view: View) -> Iterator[Finding]:
-    """Each node's own state, then the pairs."""
+    """Check each node's Tailscale state, and then the connections between pairs of nodes."""
     unrouted = find_unrouted(map(view.fact, view.names))
     for name in view.names:
         yield from _node(view, name, routed=name not in unrouted)
@@ -40,7 +40,7 @@ def tailnet(view: View) -> Iterator[Finding]:
 
 
 def _node(view: View, name: str, *, routed: bool) -> Iterator[Finding]:
-    """The worst that is wrong with it."""
+    """Report the worst Tailscale problem of a node."""
     fact, status = view.fact(name), f"sloth ssh {name} -- {SCRIPT} tailscale status"
     if not view.answered(name):
         yield unknown("mesh", name, "not read: the node is unreachable", f"sloth ssh {name}")
@@ -75,7 +75,7 @@ def _node(view: View, name: str, *, routed: bool) -> Iterator[Finding]:
 
 
 def tailnet_pairs(view: View) -> Iterator[dict[str, Any]]:
-    """The rows of `sloth.health.mesh.all_pairs`."""
+    """Yield a status row for each pair of nodes, in the same format as the WireGuard mesh in `sloth.health.mesh`."""
     peers = {name: read_peers(view.fact(name)) for name in view.names}
     for one, other in combinations(view.names, 2):
         ends = [peers[a][b] for a, b in ((one, other), (other, one)) if b in peers[a]]

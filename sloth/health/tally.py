@@ -27,7 +27,7 @@ _EXCUSE = 1200  # between requests for a rejected front page; other computers co
 
 @dataclass(frozen=True, kw_only=True)
 class FrontPage:
-    """What tells a site that refuses everybody from an API whose front page is a bad request."""
+    """The history that distinguishes a site that refuses everybody from an API that only rejects requests for its front page."""
 
     usual_status: int = 0  # when the site last worked; 0 if unknown
     refusal: Counters | None = None  # as read when the refusal began; here, its status is the failure
@@ -55,12 +55,12 @@ class Tally:
 
 
 def is_failure(status: int) -> bool:
-    """Return whether an HTTP or gRPC status blames the server."""
+    """Return whether an HTTP or gRPC status is the server's fault."""
     return status in _GRPC_FAILURES or (status >= 500 and status not in (501, 505))  # any client can cause these two
 
 
 def count_requests(count: Mapping[int, int]) -> tuple[int, int]:
-    """Return all requests and the failed ones. A visitor who has given up waiting (499) proves nothing."""
+    """Return the numbers of all requests and of failed requests. Requests that the client gave up on (499) are not counted."""
     return sum(count[each] for each in count if each != _GAVE_UP), sum(count[each] for each in count if is_failure(each))
 
 
@@ -72,7 +72,10 @@ def advance_front_page(
     mixed: Collection[str] = (),
     has_health: bool = False,
 ) -> FrontPage:
-    """Begin, keep or end a refusal. `counts` has the requests by run and status; `mixed` runs predate the running version."""
+    """Update whether the site refuses all requests.
+
+    `counts` has the requests by Traefik run and status; `mixed` lists the runs that predate the running version.
+    """
     # Django refuses a host that it does not allow with 400, and Rails with 403, which is also what a private site responds.
     # The probe of `health` has the same host, but its path may be exempt.
     suspect = (400, 403) if last.usual_status else () if has_health else (400,)
@@ -93,7 +96,7 @@ def advance_front_page(
 def advance_rejection(
     last: FrontPage, status: int, counts: Mapping[str, Mapping[int, int]], tally: Tally, *, is_unanswered: bool = False
 ) -> FrontPage:
-    """Note that sloth's request has failed, and excuse the failure if the clients were served during the same time."""
+    """Record that sloth's own request failed, and tolerate the failure if other clients were served during the same time."""
     # Redirects and refusals do not count, because a broken site also sends those.
     successes = {run: (sum(count[x] for x in count if x in _SUCCESSES), 0) for run, count in counts.items()}
     start = successes if last.rejection is None else last.rejection

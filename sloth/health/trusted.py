@@ -1,4 +1,4 @@
-"""Whether the pods of neighbours on a trusted network talk directly."""
+"""Checks whether the pods of neighbouring nodes on a trusted network communicate directly, without the tunnel."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _explain_tunnel(view: View, verdicts: dict[str, str]) -> str:
 
 
 def check_trusted(view: View) -> Iterator[Finding]:
-    """Name nodes that send no probes, and neighbours that have fallen back to the tunnel."""
+    """Report nodes that send no probes, and neighbours that have fallen back to the tunnel."""
     states = {name: view.fact(name).get("mesh.trusted") for name in view.names}
     fallen: dict[str, list[str]] = defaultdict(list)
     for name, state in states.items():

@@ -17,7 +17,7 @@ _PREVIEW = "sloth nodes update --dry-run"
 
 
 def check_updates(view: View) -> Iterator[Finding]:
-    """Name what waits on each node. Old lists can prove that something waits, but not that nothing does."""
+    """Report each node's pending security updates and reboots. Old package lists can show updates, but not rule them out."""
     for name in view.names:
         if not view.answered(name):
             yield unknown(AREA, name, "not read: the node is unreachable", f"sloth ssh {name}")

@@ -1,4 +1,4 @@
-"""The input of rules: all data from one probe of a cluster."""
+"""Defines the input of the health rules: all data from one inspection of a cluster."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ STATUS = "vitals.status"  # `etcdctl endpoint status --cluster -w json`
 
 @dataclass(frozen=True, kw_only=True)
 class Guests:
-    """Whom the spec lets into the mesh besides the nodes."""
+    """The linked clusters and clients that the spec allows into the mesh besides the nodes."""
 
     links: Sequence[Link] = ()
     clients: Sequence[Client] = ()
@@ -107,7 +107,7 @@ class Managed:
 
 @dataclass(frozen=True, kw_only=True)
 class View:
-    """One probe of one cluster."""
+    """All data from one inspection of a cluster, which the health rules evaluate."""
 
     leases: Sequence[Lease]  # every node that the record knows
     running: frozenset[str]  # those whose machine exists and runs
@@ -151,17 +151,17 @@ class View:
 
     @property
     def cluster_now(self) -> float:
-        """Unix seconds on the nodes, for the age of something that a node has dated."""
+        """The current time on the nodes in Unix seconds, for computing the age of a timestamp that a node has written."""
         return self.now + median(self.clock_offsets.values() or [0])
 
     def machine(self, name: str) -> str:
-        """State of its machine: `running`, `stopped`, `missing`, or `unknown` for a silent host that no provider watches."""
+        """Return a machine's state: `running`, `stopped`, `missing`, or `unknown` for an unreachable host without a provider."""
         if name in self.running:
             return "unknown" if name in self.existing_hosts and not self.answered(name) else "running"
         return "stopped" if name in self.stopped else "missing"
 
     def fact(self, name: str) -> Facts:
-        """Facts of that node (empty if it did not answer)."""
+        """Return the facts of a node; empty if the node did not respond."""
         return self.facts.get(name) or Facts()
 
     def answered(self, name: str) -> bool:
@@ -177,7 +177,7 @@ class View:
 
     @cached_property
     def admitted(self) -> Mapping[str, Admitted | None]:
-        """The guests that each node lets in; None where they were not read."""
+        """The linked peers and clients that each node allows; None for a node on which they were not read."""
         return {name: read_admitted(self.fact(name)) for name in self.names}
 
     @cached_property
@@ -185,5 +185,5 @@ class View:
         return tuple(lease for lease in self.leases if lease.role == "control-plane")
 
     def spoken(self, key: str) -> list[tuple[str, str]]:
-        """(node, value) of every control-plane node that reported this key."""
+        """Return `(node, value)` for every control-plane node that reported the fact `key`."""
         return [(lease.name, self.fact(lease.name).get(key)) for lease in self.servers if self.fact(lease.name).get(key)]

@@ -14,7 +14,7 @@ AREA = "virtual-ip"
 
 
 def check_virtual_ip(view: View) -> Iterator[Finding]:
-    """Judge the holder, then each control-plane node. A cluster without a virtual IP has no findings."""
+    """Check that one node holds the virtual IP, if the cluster has one, and that each control-plane node can take over."""
     seen = {name: VirtualIpFacts.read(view.fact(name)) for name, _ in view.spoken("vip.address")}
     if not seen:
         return

@@ -1,4 +1,4 @@
-"""Rules for local volumes: the node of each one exists, and so does its folder."""
+"""Health rules for local volumes: the node and the directory of each volume must exist."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def read(view: View) -> list[Volume] | None:
 
 
 def read_claims(view: View) -> list[Claim] | None:
-    """Read the claims on any storage, except temporary ones; None if they could not be listed."""
+    """Read the PVCs on any storage, except temporary PVCs; None if they could not be listed."""
     rows = _split_answer(view)
     return None if rows is None else parse_claims(rows)
 
@@ -44,7 +44,7 @@ def _split_answer(view: View) -> list[list[str]] | None:
 
 
 def view_volumes(view: View) -> list[VolumeView]:
-    """Join what the probe found out about each volume."""
+    """Combine the inspection's data into one status for each local volume."""
     answers = {name: read_disk(view.fact(name).get(FOLDERS)) for name in view.names}
     exchanged = {volume.name: volume for volume in list_exchanged(view.record)}
     sources = Sources(
@@ -62,7 +62,7 @@ def view_volumes(view: View) -> list[VolumeView]:
 
 
 def _with_other_copies(seen: VolumeView, views: Sequence[VolumeView], labels: Mapping[str, Mapping[str, str]]) -> VolumeView:
-    """Mark a volume that needs no backup while other copies have their data. The probe cannot tell whether it is spare."""
+    """Mark a volume that needs no backup while other replicas have their data. The inspection cannot tell whether it is spare."""
     own = labels.get(seen.volume.claim, {})
     if COPY_OF not in own or not seen.volume.bound:
         return seen
@@ -76,7 +76,7 @@ def _with_other_copies(seen: VolumeView, views: Sequence[VolumeView], labels: Ma
 
 
 def volumes(view: View) -> Iterator[Finding]:
-    """Critical if the pods of a claim cannot start; a warning for a volume that no pod waits for."""
+    """Check the local volumes. A lost volume is critical if its PVC's pods cannot start, and a warning if no pod waits for it."""
     if read(view) is None and view.spoken(VOLUMES):
         yield unknown(
             "volumes", "", "no control-plane node could list the PersistentVolumes", "sloth health", code="api-not-read"
@@ -93,7 +93,7 @@ def volumes(view: View) -> Iterator[Finding]:
 
 
 def _report_emptied(seen: VolumeView) -> Finding:
-    """Later backups do not end it: a schedule would otherwise hide the loss before anybody has looked."""
+    """Warn that a volume lost its data. Later backups do not clear the warning, or a schedule would hide the loss unnoticed."""
     what = "is empty" if seen.state == "empty" else "has a new volume without its earlier data"
     backup = seen.backup_with_missed_data
     copy = seen.backup_details if backup == seen.backup else f"backup {backup} contains its data"

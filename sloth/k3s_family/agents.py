@@ -25,7 +25,10 @@ def _digest(cluster: Cluster) -> str:
 
 
 def mark_agent(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
-    """Return steps for `prepare`: a new agent will fetch the spec's settings, and a member may get the old or the new ones."""
+    """Return the `prepare` steps that record an agent's settings.
+
+    A new agent will fetch the spec's settings, but a joined agent may get the old or the new settings.
+    """
     digest = _digest(cluster)
     if node.is_control_plane or not digest:
         return []
@@ -36,7 +39,7 @@ def mark_agent(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
 
 
 def refresh_agent(node: Node, cluster: Cluster, restart: Step) -> list[Step]:
-    """Return the steps for a member that started with other settings."""
+    """Return the steps that restart a joined agent which started with other server settings."""
     facts = cluster.fact(node.name)
     digest = _digest(cluster)
     if facts.get("kube.state") != "joined" or read_mark(_MARK, facts) == digest:

@@ -39,12 +39,12 @@ _WORK = ("trust", "drop")  # the stages in which something is done
 
 
 def paths(variant: K3sVariant, ending: str) -> dict[str, str]:
-    """Paths of all authorities: `crt` certificates, `key` keys."""
+    """Return the file of each CA by name. `ending` is `crt` for certificates, or `key` for keys."""
     return {name: f"{variant.data}/server/tls/{file}.{ending}" for name, file in _NAMES.items()}
 
 
 def has(node: Node, rotation: Rotation, variant: K3sVariant) -> Script[bool]:
-    """Whether this node started with this stage's bundle: its agent keeps a copy."""
+    """Return whether the node started with this stage's CA bundle, of which the node's agent keeps a copy."""
     if rotation.stage not in _WORK:
         return True
     seen = yield from run_step(Ask(title="read the node's CAs", run=_started(node, rotation, variant), check=False, expected=""))
@@ -66,7 +66,7 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant)
 
 
 def spread(rotation: Rotation, variant: K3sVariant) -> Script[None]:
-    """Update the namespaces and roll the pods before the old ones are removed."""
+    """Publish the new CA bundle to the namespaces, and restart the pods before the old CAs are removed."""
     if rotation.stage not in _WORK:
         return
     steps: list[Step] = [published(rotation.authorities["server"], rotation, variant.admin)]
@@ -76,13 +76,13 @@ def spread(rotation: Rotation, variant: K3sVariant) -> Script[None]:
 
 
 def _bundle(rotation: Rotation, name: str) -> str:
-    """The trusted certificates; the first one signs, already while the old ones are trusted too."""
+    """Return a CA's trusted certificates for this stage. The first one signs, even while the old ones are still trusted."""
     one = rotation.authorities[name]
     return one.new if rotation.stage == "drop" else one.chain
 
 
 def _load(rotation: Rotation, variant: K3sVariant) -> list[Step]:
-    """Load them from a separate folder, because files in use must not be overwritten. The last stage keeps the keys."""
+    """Load the CAs from a separate directory, because files in use must not be overwritten. The last stage keeps the keys."""
     at = f"{variant.data}/server/sloth-authorities"
     steps: list[Step] = [
         Put(path=f"{at}/tls/{file}.crt", content=_bundle(rotation, name), mode=0o600) for name, file in _NAMES.items()
@@ -100,7 +100,7 @@ def _load(rotation: Rotation, variant: K3sVariant) -> list[Step]:
 
 
 def _rename(token: str, server: Authority) -> Do:
-    """Update a token that names the authority's root. Other tokens stay."""
+    """Update the CA fingerprint in a token file. Tokens without a fingerprint stay unchanged."""
     name = f"K10{fingerprint(server)}"
     return Do(
         title="update the token for the new CA",
@@ -111,7 +111,7 @@ def _rename(token: str, server: Authority) -> Do:
 
 
 def _renew_listener(variant: K3sVariant) -> Do:
-    """Have the next start renew the certificate of the supervisor's port, which a new authority alone does not cause.
+    """Make the next start renew the certificate of the supervisor's port, which a new CA alone does not cause.
 
     `rotate-ca` leaves this file only on its own server (k3s-io/k3s#13006, pkg/cluster/https.go).
     """
@@ -122,7 +122,7 @@ def _renew_listener(variant: K3sVariant) -> Do:
 
 
 def fingerprint(authority: Authority) -> str:
-    """SHA-256 of the last certificate in `new`: the root."""
+    """Return the SHA-256 of the CA's root, which is the last certificate in `authority.new`."""
     body = authority.new.split("-----BEGIN CERTIFICATE-----")[-1].partition("-----END")[0]
     return sha256(b64decode("".join(body.split()))).hexdigest()
 

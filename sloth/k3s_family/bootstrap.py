@@ -19,7 +19,7 @@ _NONCE = 12  # bytes
 
 
 def unseal_file(name: str, token: str, values: Iterable[bytes]) -> bytes:
-    """Return the file of that name; b"" if there is none, or the token opens no value."""
+    """Decrypt the file `name` from the bootstrap data; b"" if the file is missing, or the token decrypts no value."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 

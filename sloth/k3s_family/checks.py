@@ -18,7 +18,7 @@ _OWN = {**OWN_FLAGS, "apiServer": OWN_FLAGS["apiServer"] | {"advertise-port", "e
 
 
 def problems(spec: ClusterSpec, variant: K3sVariant) -> list[SlothError]:
-    """Every problem, in spec order."""
+    """Return every problem with the spec's flags and fields, in spec order."""
     found: list[SlothError] = []
     for part, flags in spec.kubernetes.args.items():
         found += _flags(part, flags, variant)

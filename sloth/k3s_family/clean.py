@@ -23,7 +23,7 @@ from sloth.node_setup.text import HOSTING
 
 
 def stop_all(variant: K3sVariant) -> str:
-    """Shell text that stops its processes and removes its mounts and interfaces."""
+    """Return the shell script that stops the supervisor's processes, and removes its mounts and interfaces."""
     units = f"{variant.server_unit} {variant.agent_unit}"
     return TEXTS.text(
         "stop-all.sh",
@@ -40,7 +40,7 @@ def stop_step(variant: K3sVariant, hint: str) -> Do:
 
 
 def node_state(node: Node, cluster: Cluster, variant: K3sVariant) -> NodeState:
-    """Describe what makes the node a member. Its password, images, snapshots and the owner's manifests are no part of it."""
+    """Describe the files that make the node a member. Its password, images, snapshots and the owner's manifests are excluded."""
     server = ["tls", "cred", "token", "node-token", "agent-token", "db/reset-flag"]
     server += [f"db/etcd/{name}" for name in ("name", "config", "tombstone")]
     agent = ["client-*.crt", "client-*.key", "server-ca.crt", "serving-kubelet.*", "*.kubeconfig", "etc/*-load-balancer.json"]
@@ -71,7 +71,7 @@ def reset(node: Node, cluster: Cluster, variant: K3sVariant, *, is_founder: bool
 
 
 def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
-    """What the supervisor and sloth's commands write on a host."""
+    """List the paths that the supervisor and sloth's commands write on a host."""
     units = [f"/etc/systemd/system/{unit}.service" for unit in (variant.server_unit, variant.agent_unit)]
     own = [
         f"/etc/sloth/{variant.name}",
@@ -86,7 +86,7 @@ def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
 
 
 def remove(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
-    """Stop everything on the host, and take it out of the kernel."""
+    """Stop the supervisor and its containers on the host, remove their network setup from the kernel, and delete old data."""
     yield [
         stop_step(variant, "sloth down"),
         sweep_network(),

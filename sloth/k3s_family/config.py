@@ -166,10 +166,10 @@ def _filled(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def founding_text(found: Mapping[str, Any]) -> str:
-    """Membership file of the node that creates the cluster; `found` is the variant's key."""
+    """Render the membership file of the node that creates the cluster. `found` has the variant's setting for that."""
     return yaml_text(found) if found else "# founds the cluster\n"
 
 
 def joining_text(variant: K3sVariant) -> str:
-    """Membership file of a server that has etcd data, which uses it to rejoin, and to fetch changed keys at its start."""
+    """Render the membership file with which a server that has etcd data rejoins, and fetches changed keys at its start."""
     return yaml_text({"server": variant.join_url})

@@ -100,7 +100,7 @@ class K3sFamily(Distribution):
         return checks.problems(spec, self.variant)
 
     def needs(self, version: str) -> Sequence[Need]:
-        """The supervisor and its files. Raises KeyError for a version that `release` does not accept."""
+        """List the artifacts to download: the supervisor and its files. Raises KeyError for a version that `release` rejects."""
         return releases.needs(releases.find(version, self.releases), self.variant, self.downloads)
 
     def older_needs(self, version: str) -> Sequence[Need]:
@@ -108,11 +108,11 @@ class K3sFamily(Distribution):
         return releases.older_needs(releases.find(version, self.releases), self.variant, self.downloads)
 
     def release(self, asked: str) -> str:
-        """Accept any patch of a known minor version."""
+        """Resolve the requested version to an exact version. Any patch of a known minor version is accepted."""
         return releases.meant(asked, self.releases)
 
     def probe(self) -> str:
-        """State, version, units; on servers also the API server, etcd and the nodes that Kubernetes knows."""
+        """Return the script that reports state, version and units; on servers also the API server, etcd and Kubernetes' nodes."""
         variant = self.variant
         return TEXTS.text(
             "probe.sh",
@@ -142,7 +142,7 @@ class K3sFamily(Distribution):
         )
 
     def prepare_without_api(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """Only begin the supervisor's start: systemd counts it as started once the API is ready."""
+        """Return the `prepare` steps without waiting for the supervisor, which systemd deems started once the API is ready."""
         begin = start(node, self.variant)
         return [begin if step.title == begin.title else step for step in self.prepare(node, cluster)]
 
@@ -159,7 +159,7 @@ class K3sFamily(Distribution):
         return self.variant.settling(disabled(cluster.spec)).settle(cluster)
 
     def evict(self, server: Node, name: str, cluster: Cluster) -> Script[None]:
-        """Remove from Kubernetes, then etcd. Its unit does not start again after its member was removed."""
+        """Remove a node from Kubernetes, then from etcd. The node's unit does not start again after its member was removed."""
         yield from leave(server, name, cluster, kubectl=self.kubectl(), etcd=self.etcd_access())
         # It goes with the Node. If the kubelet never made one, it stays and locks a successor out (k3s-io/k3s issue 13072).
         yield Do(
@@ -216,7 +216,7 @@ class K3sFamily(Distribution):
         return token_rotation.take(node, tokens, self.variant)
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
-        """Agents renew their certificates when they start."""
+        """Renew a worker's certificates by restarting its agent, which renews them when it starts."""
         return certs.renew(node, cluster, self.variant)
 
     def client_authority(self) -> str:
@@ -288,7 +288,7 @@ class K3sFamily(Distribution):
         return remove_stale_addresses(cluster, self.variant)
 
     def default_kube_proxy_mode(self) -> str:
-        """Return what K3s passes itself (pkg/daemons/agent). RKE2 does the same, and calls nftables experimental."""
+        """Return the mode that K3s itself passes (pkg/daemons/agent). RKE2 does the same, and calls nftables experimental."""
         return "iptables"
 
     def balancer_port(self) -> int:

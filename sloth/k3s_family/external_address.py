@@ -1,4 +1,4 @@
-"""Takes back the external addresses that `nodePortAddresses` gave to nodes.
+"""Removes the external addresses that `nodePortAddresses` gave to nodes.
 
 The supervisor copies `node-external-ip` to an annotation, and leaves it there when the key goes (k3s-io/k3s pkg/agent/run.go,
 updateAddressAnnotations). Ingresses would go on showing that address.
@@ -15,7 +15,7 @@ _PATIENT = Retry(attempts=5, delay=3.0, reason="the API server may have just sta
 
 
 def remove_stale_addresses(cluster: Cluster, variant: K3sVariant) -> Script[None]:
-    """Delete the annotation where it has the machine's address, and neither the spec nor a file of the owner sets the key."""
+    """Delete a node's external-ip annotation if it has the machine's address, unless the spec or an owner's file sets it."""
     kubectl = f"kubectl {variant.admin.quick}"
     prefix = rf".metadata.annotations.{variant.name}\.io"
     row = rf'{{.metadata.name}}={{{prefix}/external-ip}} {{{prefix}/node-args}}{{"\n"}}'

@@ -1,4 +1,4 @@
-"""`spec.kubernetes.config`: further keys of config.yaml.
+"""Validates and reads `spec.kubernetes.config`, which adds extra keys to config.yaml.
 
 Only listed keys are accepted. The supervisor skips a key that it does not know, and reads a known one under several spellings
 (`t`, `token+`), so a list of forbidden keys would let mistakes and aliases through.
@@ -133,7 +133,7 @@ def further_settings(node: Node, spec: ClusterSpec) -> dict[str, Any]:
 
 
 def has_secrets(node: Node, spec: ClusterSpec) -> bool:
-    """Return whether `further_settings` contains a secret."""
+    """Return whether the extra config.yaml keys for this node contain a secret."""
     return any(isinstance(value, Reference) for _, value in _for_node(node, spec))
 
 
@@ -142,13 +142,13 @@ def _for_node(node: Node, spec: ClusterSpec) -> list[tuple[str, Any]]:
 
 
 def fetched_settings(spec: ClusterSpec) -> dict[str, Any]:
-    """Return what the spec sets on servers and agents fetch from them."""
+    """Return the settings that the spec puts on servers, and that agents fetch from the servers."""
     found = {key: value for key, value in read_config(spec).items() if KEYS[key].fetched}
     return found if spec.network.kube_proxy.enabled else {**found, "disable-kube-proxy": True}
 
 
 def config_problems(spec: ClusterSpec, variant: str) -> Iterator[ConfigError]:
-    """Refuse keys that are not listed, and values of another kind. No value is shown: it may be a secret."""
+    """Yield an error for each unlisted key, and each value of the wrong type. No value is shown, because it may be a secret."""
     known = {name: key for name, key in KEYS.items() if key.only in ("", variant)}
     for name, value in read_config(spec).items():
         where = f"spec.kubernetes.config.{name}"

@@ -32,7 +32,7 @@ def refuses_anonymous(cluster: Cluster) -> bool:
 
 
 def hardening_warnings(cluster: Cluster) -> list[str]:
-    """Return what clients will notice when running servers get the cluster's settings."""
+    """Return warnings about the changes that clients will notice when running servers get the hardened settings."""
     is_open = any(cluster.fact(node.name).get("kube.anonymous") for node in cluster.control_plane)
     if not (is_open and refuses_anonymous(cluster)):
         return []
@@ -40,7 +40,7 @@ def hardening_warnings(cluster: Cluster) -> list[str]:
 
 
 def health_check(node: Node, cluster: Cluster, variant: K3sVariant) -> HealthCheck:
-    """Return how the node's load balancer judges API servers.
+    """Return the health check that the node's load balancer uses for API servers.
 
     A node without a valid certificate, such as one that joins, takes a refusal as a sign of life. That is enough for agents,
     which use the balancer only to find the servers.
@@ -51,7 +51,7 @@ def health_check(node: Node, cluster: Cluster, variant: K3sVariant) -> HealthChe
 
 
 def hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
-    """Return the steps for a server, which must precede those of its load balancer."""
+    """Return a server's hardening steps, which must precede the steps of its load balancer."""
     if not (is_cis(cluster) and node.is_control_plane):
         return []
     certificate = _check_certificate(variant)
@@ -79,7 +79,7 @@ def hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[S
 
 
 def _close_files(variant: K3sVariant) -> str:
-    """Return the command that closes what the supervisor lets everybody read: K3s' certificates (1.1.20), RKE2's manifests.
+    """Return the chmod command for files the supervisor leaves world-readable: K3s' certificates (1.1.20), RKE2's manifests.
 
     RKE2's profile closes a manifest only when its text changes, and the scheduler's does not when the profile is turned on
     (rancher/rke2 pkg/executor/staticpod/staticpod.go, writeFile).

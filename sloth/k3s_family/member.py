@@ -40,7 +40,10 @@ from sloth.node_setup.slow_api import comes_up
 
 
 def found(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
-    """Create the cluster here. Skips a finished node, completes one that is coming up, and repeats other interrupted attempts."""
+    """Create the cluster on this node.
+
+    Skips a finished node, completes a starting node, and redoes other interrupted attempts.
+    """
     cni = cluster.spec.network.cni
     seen = (yield from run_step(ask_state(node, variant))).out.splitlines()
     if "member" in seen:
@@ -79,7 +82,7 @@ def _make_token(path: str) -> Do:
 
 
 def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinInfo]:
-    """The agents' token, the hash of the cluster's CA and, while control-plane nodes are missing, the servers' token."""
+    """Read the agents' token, the hash of the cluster's CA and, while control-plane nodes are missing, the servers' token."""
     full = f"{variant.data}/server/token"
     steps: list[Step] = [
         Wait(title="wait for the Kubernetes API", until=variant.admin.api_answers, diagnose=WHY, hint="sloth status"),
@@ -139,7 +142,10 @@ def agent_token(info: JoinInfo) -> Secret:
 
 
 def _tokens(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
-    """A server needs the agents' plain password to compare it; joining nodes use one that authenticates the cluster."""
+    """Return the steps that write a joining node's tokens.
+
+    A server needs the agents' plain password to compare it; joining nodes use a token that also authenticates the cluster.
+    """
     if not node.is_control_plane:
         return [Put(path=variant.agent_token, content=agent_token(info), mode=0o600)]
     key = info.certificate_key.reveal() if info.certificate_key else ""
@@ -150,7 +156,7 @@ def _tokens(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
 
 
 def kubeconfig(variant: K3sVariant) -> Script[Secret]:
-    """Read the administrator's kubeconfig as a single line of JSON (valid YAML), so that the masker learns no ordinary line."""
+    """Read the administrator's kubeconfig as one line of JSON (valid YAML), so that secret masking learns no ordinary line."""
     import base64
     import json
 

@@ -66,7 +66,7 @@ ConditionPathExists=!{}
 def prepare_steps(
     node: Node, cluster: Cluster, variant: K3sVariant, *, own: Mapping[str, Any], host: Sequence[Step], sysctl: Mapping[str, str]
 ) -> list[Step]:
-    """All steps in order.
+    """Return all steps that prepare a host for the supervisor, in order.
 
     `own`: the variant's keys of config.yaml; `host`, `sysctl`: its additional requirements for the host.
     """
@@ -117,7 +117,7 @@ def delivered(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
 
 
 def _round_time(path: str) -> list[Step]:
-    """Give an archive a time in whole seconds. Up to 1.37.2, `.cache.json` has no fractions, so any other looks changed."""
+    """Round an archive's mtime to whole seconds. Up to 1.37.2, `.cache.json` has no fractions, so other times look changed."""
     if "/agent/images/" not in path:
         return []
     is_round = f'[ "$(date -r {path} +%N)" = 000000000 ]'
@@ -126,7 +126,7 @@ def _round_time(path: str) -> list[Step]:
 
 
 def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
-    """Images of addons: archives that are imported when the node starts, and at once on a running one."""
+    """Return the steps that install addon images as archives, which are imported at the node's start, or at once if it runs."""
     steps: list[Step] = []
     for image in list_node_artifacts(node, cluster):
         if image.kind == "image":
@@ -138,7 +138,7 @@ def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step
 
 
 def supervisor(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
-    """The node's unit. Creating or joining the cluster starts it first; a server restarts only while no other one does."""
+    """Return the node's systemd unit. Creating or joining the cluster starts it first; servers restart only one at a time."""
     server = node.is_control_plane
     reads = [variant.config, f"{variant.etc}/registries.yaml", _kubelet_file(variant), _containerd_file(variant)]
     reads += credential_provider_files(node, cluster)
@@ -200,7 +200,7 @@ def _refuse_linked_etcd(node: Node, variant: K3sVariant) -> list[Step]:
 
 
 def _reload(unit: Unit) -> Do:
-    """Have systemd read a changed unit. After a failed join nothing else would, and the next one would use the old text."""
+    """Make systemd reload a changed unit. After a failed join nothing else would, and the next join would use the old unit."""
     return Do(
         title=f"reload the unit {unit.name}",
         unless=f'[ "$(systemctl show -P NeedDaemonReload {unit.name})" != yes ]',
@@ -303,7 +303,7 @@ def _restart_text(node: Node, variant: K3sVariant) -> str:
 
 
 def _cache(version: str, variant: K3sVariant) -> Do:
-    """If skipping an import would expose images to garbage collection, import all at every start."""
+    """Cache image imports, or import all archives at every start if skipping would expose images to garbage collection."""
     folder = f"{variant.data}/agent/images"
     if not keeps_pins(version):
         return Do(

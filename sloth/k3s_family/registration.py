@@ -44,7 +44,7 @@ def list_certificate_names(variant: K3sVariant) -> list[str]:
 
 
 def list_join_address_steps(node: Node, variant: K3sVariant, unit: Unit) -> list[Step]:
-    """List the steps that give an agent today's registration address. The start of `unit` must follow."""
+    """List the steps that give an agent the current registration address. The start of `unit` must follow."""
     if not _needs_server_ports(node, variant):
         return []
     return [update_join_address(membership_text(node, variant), path=variant.membership, joined_mark=variant.note, unit=unit)]

@@ -79,7 +79,7 @@ class Downloads:
 
 
 def meant(asked: str, releases: Sequence[Release]) -> str:
-    """The exact version for one that is not listed: any patch and build of a known or newer minor; "" if it is none.
+    """Resolve an unlisted version to an exact one: any patch and build of a known or newer minor. Returns "" for other text.
 
     URLs and checksums follow from the version, so releases newer than this sloth work too.
     """
@@ -91,7 +91,7 @@ def meant(asked: str, releases: Sequence[Release]) -> str:
 
 
 def find(version: str, releases: Sequence[Release]) -> Release:
-    """That release; for one that is not listed, with the etcd version of the newest in the nearest minor. Raises KeyError."""
+    """Return the release of `version`. An unlisted one gets the etcd of the nearest minor's newest release. Raises KeyError."""
     for release in releases:
         if release.version == version:
             return release
@@ -111,7 +111,7 @@ def keeps_pins(version: str) -> bool:
 
 
 def needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
-    """The supervisor, its images, the CNI plugins, and etcd's tools on servers."""
+    """List the artifacts that nodes need: the supervisor, its images, the CNI plugins, and etcd's tools on servers."""
     return (
         Need(
             name=variant.name,

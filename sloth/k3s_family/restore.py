@@ -29,7 +29,7 @@ SCRATCH_ETCD = "/usr/local/lib/sloth/etcd"  # upstream's server, for trying a ba
 
 
 def backup_paths(variant: K3sVariant) -> list[str]:
-    """The tokens; everything else is in etcd's data, encrypted with the servers' token."""
+    """List the files to back up: only the tokens. Everything else is in etcd's data, encrypted with the servers' token."""
     return [variant.server_token, variant.agent_token]
 
 
@@ -39,7 +39,7 @@ def halt(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
 
 
 def restore(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) -> Script[None]:
-    """Restore the tokens, then the data, then start."""
+    """Restore the tokens and the etcd snapshot, and then start the server."""
     state = node_state(node, cluster, variant)
     load = TEXTS.text(
         "restore.sh",
@@ -90,7 +90,7 @@ def _free_pod_cidr(node: Node, cni: str, variant: K3sVariant) -> Script[None]:
 
 
 def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
-    """Run `--cluster-reset` with this member's data. Does nothing if it is done."""
+    """Make this server the only etcd member, by running `--cluster-reset` on its data. Does nothing if that is already done."""
     flags = variant.etcd.flags(node.mesh_address)
     alone = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ] && {variant.admin.own_api_answers}'
     ask = Ask(title="check whether etcd has a single member", run=f"test -s {variant.note} && {alone}", check=False)
@@ -132,14 +132,14 @@ def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
 
 
 def belongs(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
-    """Compare the agent's token, which names the servers' authority and contains the agents' password."""
+    """Return whether the node has this cluster's agent token, which names the servers' CA and contains the agents' password."""
     ask = Ask(title="check whether the node's token is valid", run=f"sha256sum {variant.agent_token}", check=False)
     result = yield from run_step(ask)
     return result.out.split()[:1] == [hashlib.sha256(agent_token(info).reveal().encode()).hexdigest()]
 
 
 def scratch_etcd() -> tuple[str, str]:
-    """The upstream etcd, which is on servers only for this purpose."""
+    """Return the shell commands for testing a backup with the upstream etcd, which is on servers only for this purpose."""
     return f"etcd={SCRATCH_ETCD}", ":"
 
 
@@ -148,7 +148,7 @@ def _said(variant: K3sVariant) -> str:
 
 
 def _once(variant: K3sVariant, flags: str) -> str:
-    """Run the supervisor until it has reset its etcd. Only its last lines are evidence."""
+    """Return the command that runs the supervisor until it has reset its etcd. On failure, only its last log lines are shown."""
     said = _said(variant)
     return (
         f"mkdir -p /var/lib/sloth && {variant.binary} server {flags} >{said} 2>&1; code=$?; chmod 600 {said}; "

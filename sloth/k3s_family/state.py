@@ -40,8 +40,10 @@ def removed_condition(variant: K3sVariant) -> str:
 
 
 def ask_state(node: Node, variant: K3sVariant) -> Ask:
-    """The node's state: `member`, `answers` or `slow` (its API server), `left` (incomplete data), `started` (the service of an
-    unfinished attempt runs), `port N NAME PID`.
+    """Return the step that reads the node's state.
+
+    It prints `member`, `answers` or `slow` (its API server), `left` (incomplete data), `started` (the service of an unfinished
+    attempt runs), and `port N NAME PID`.
     """
     answers = f"{api_state(variant.admin.ask_ready())}; " if node.is_control_plane else ""
     unit = variant.unit(server=node.is_control_plane)
@@ -120,7 +122,7 @@ def wait_working(
 
 
 def wait_last_run(node: Node, variant: K3sVariant, cni: str) -> Wait:
-    """Wait for a service that an interrupted run has started. Short, because a broken one is undone afterwards."""
+    """Wait for a service that an interrupted run has started. The wait is short, because a broken service is reset afterwards."""
     until = ready_condition(node, variant, cni).replace(variant.admin.ask_ready(), variant.admin.ask_ready(seconds="60"))
     return Wait(title="wait for the service of the last run", until=until, timeout=120.0, diagnose=WHY, hint="sloth up")
 

@@ -32,7 +32,7 @@ def keys_path(variant: K3sVariant) -> str:
 
 
 def read_keys(variant: K3sVariant) -> Script[TokenKeys]:
-    """Read the public keys. Fails while servers differ in the keys of Secrets: one would store its outdated ones for all."""
+    """Read the public keys. Fails while servers have different encryption keys, as one would store outdated keys for all."""
     path = keys_path(variant)
     published = _ask_published(variant)
     encrypts = f"test -s {variant.data}/server/cred/encryption-config.json"
@@ -105,7 +105,7 @@ def _restart_controller_manager(variant: K3sVariant) -> Do:
 
 
 def _is_loaded(path: str, variant: K3sVariant) -> str:
-    """Shell condition: this node's API server has exactly the keys of that file. RKE2's old pod outlives a restart for a while.
+    """Return a shell test that the node's API server has exactly the keys in `path`. RKE2's old pod briefly outlives a restart.
 
     They are published in the file's order, which so tells the signer (kubernetes/kubernetes pkg/serviceaccount).
     """

@@ -22,7 +22,10 @@ from sloth.model.step import Ask, Do, Put, Script, Step, run_steps
 
 
 def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant) -> Script[Secret]:
-    """On the first server; returns the servers' new token. Repeating it is safe, because no other node has the first one yet."""
+    """Rotate the tokens on the first server, and return the servers' new token.
+
+    Repeating this is safe, because no other node has the first new token yet.
+    """
     full = f"{variant.data}/server/token"
     steps: list[Step] = [
         Put(path=variant.agent_token, content=tokens.agent, mode=0o600),
@@ -53,7 +56,7 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant)
 
 
 def take(node: Node, tokens: JoinTokens, variant: K3sVariant) -> Script[None]:
-    """On all other nodes: write the files and restart."""
+    """Write the new token files on a node other than the first server, and restart the node's supervisor."""
     assert tokens.server is not None  # noqa: S101  the first server comes first
     found = SERVER_TOKEN.match(tokens.server.reveal())
     assert found is not None  # noqa: S101  `renew` has looked
@@ -73,7 +76,7 @@ def _noted(tokens: JoinTokens, what: str, variant: K3sVariant) -> str:
 
 
 def _restarted(node: Node, tokens: JoinTokens, variant: K3sVariant) -> list[Step]:
-    """Restart with the current files unless the node has recorded it; then record it."""
+    """Return the steps that restart the supervisor with the current tokens and record that, unless it is already recorded."""
     started = _noted(tokens, "started", variant)
     return [
         restart_step(node, variant, "new tokens", unless=started),

@@ -38,7 +38,7 @@ class K3sVariant:
 
     @property
     def containerd(self) -> str:
-        """The client of its containerd, for the images of Kubernetes."""
+        """The `ctr` command for the variant's containerd, in the namespace of Kubernetes' images."""
         return f"{self.ctr} --address {CONTAINERD} --namespace k8s.io"
 
     @property
@@ -51,7 +51,7 @@ class K3sVariant:
 
     @property
     def data(self) -> str:
-        """State (`data-dir`)."""
+        """The data directory (`data-dir`)."""
         return f"/var/lib/rancher/{self.name}"
 
     @property
@@ -66,12 +66,12 @@ class K3sVariant:
 
     @property
     def server_token(self) -> str:
-        """0600: lets control-plane nodes join, and encrypts the cluster's secrets in etcd."""
+        """The token file (mode 0600) that lets control-plane nodes join, and encrypts the cluster's secrets in etcd."""
         return f"{self.etc}/server-token"
 
     @property
     def agent_token(self) -> str:
-        """0600: lets only workers join."""
+        """The token file (mode 0600) that lets only workers join."""
         return f"{self.etc}/agent-token"
 
     @property
@@ -84,12 +84,12 @@ class K3sVariant:
 
     @property
     def note(self) -> str:
-        """Written last when a node has created or joined a cluster: it is a member."""
+        """The file that marks a node as a member. It is written last when the node has created or joined a cluster."""
         return f"/etc/sloth/{self.name}/member"
 
     @property
     def tombstone(self) -> str:
-        """Written by the embedded etcd after its member was removed (k3s-io/k3s: pkg/daemons/executor/etcd.go).
+        """The file that the embedded etcd writes after its member was removed (k3s-io/k3s: pkg/daemons/executor/etcd.go).
 
         "" if etcd is a pod: RKE2 writes none (rancher/rke2: pkg/executor/staticpod/staticpod.go), and does not rejoin by itself.
         """
@@ -97,7 +97,7 @@ class K3sVariant:
 
     @property
     def version_note(self) -> str:
-        """Size, time and version of the binary, because asking it for its version costs a third of a second of CPU."""
+        """The file that caches the binary's size, time and version, as asking the binary costs a third of a second of CPU."""
         return f"/etc/sloth/{self.name}/version"
 
     @property
@@ -137,7 +137,7 @@ class K3sVariant:
 
     @property
     def cis_layout(self) -> CisLayout:
-        """Sources: the "CIS Self-Assessment Guide" of docs.k3s.io and of docs.rke2.io."""
+        """Paths and exemptions for the CIS benchmark, from the "CIS Self-Assessment Guide" of docs.k3s.io and docs.rke2.io."""
         exempt = dict.fromkeys(("4.1.1", "4.1.2"), "the kubelet has no unit of its own")
         exempt["4.2.7"] = f"{self.name} always names the node"
         if not self.static_pods:
@@ -153,7 +153,7 @@ class K3sVariant:
         )
 
     def settling(self, disabled: tuple[str, ...]) -> Settling:
-        """Settings for the settling phase. A variant labels its own servers."""
+        """Return the settings for the last part of `up`, which updates labels and services. A variant labels its own servers."""
         off = {"coredns", f"{self.name}-coredns"} & set(disabled)
         rollouts = () if off else (f"deployment/{self.coredns}",)
         dns = self.coredns if self.scale_dns and not off else ""

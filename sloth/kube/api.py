@@ -1,4 +1,4 @@
-"""What requests to the API are made of, and pages of lists."""
+"""Defines the building blocks of API requests (selectors, patch types) and the pages of lists."""
 
 from __future__ import annotations
 
@@ -23,20 +23,20 @@ PATCHES: Mapping[str, str] = {"merge": MERGE_PATCH, "json": JSON_PATCH, "strateg
 
 
 class Select(msgspec.Struct, frozen=True):
-    """Which objects: label selector and field selector, in the API's own words (`app=web,tier!=db`, `status.phase=Running`)."""
+    """A label selector and a field selector in the API's syntax (`app=web,tier!=db`, `status.phase=Running`)."""
 
     labels: Selector = ""
     fields: Selector = ""
 
     def query(self, limit: int = 0, token: str = "") -> list[tuple[str, str]]:
-        """As query parameters, with those of one page of a list."""
+        """Return the selectors as query parameters, together with the paging parameters."""
         labels, fields = (each if isinstance(each, str) else _mapping_text(each) for each in (self.labels, self.fields))
         words = (("labelSelector", labels), ("fieldSelector", fields), ("limit", str(limit or "")), ("continue", token))
         return [(key, value) for key, value in words if value]
 
 
 def selector_text(selector: Object) -> str:
-    """A LabelSelector in the words of a query: `app=web,tier in (a,b)`."""
+    """Format a LabelSelector as a query string: `app=web,tier in (a,b)`."""
     words = [f"{key}={value}" for key, value in (selector.get("matchLabels") or {}).items()]
     for each in selector.get("matchExpressions") or ():
         key, operator, values = each.get("key", ""), each.get("operator", ""), ",".join(each.get("values") or ())
@@ -55,7 +55,7 @@ EVERY = Select()
 
 
 class Page(msgspec.Struct):
-    """One page of a list. `token` continues it; `left` is how many more there are, where the server says so."""
+    """One page of a list. `token` requests the next page. `left` is the number of remaining items, if the server reports it."""
 
     items: list[Object]
     version: str = ""
@@ -65,14 +65,14 @@ class Page(msgspec.Struct):
 
 
 def page_of(found: Object) -> Page:
-    """A list as the server sent it. Its items come without kind and version; they get them here."""
+    """Convert a list response to a `Page`, and add the kind and version that the server omits from the items."""
     meta, items = members(found)
     name_kinds(found, items)
     return Page(items, meta.get("resourceVersion", ""), meta.get("continue", ""), meta.get("remainingItemCount", 0), found)
 
 
 def members(found: Object) -> tuple[Object, list[Object]]:
-    """Metadata and items of a list. Raises KubernetesError where they, or what the items are, have not the form of the API."""
+    """Return the metadata and items of a list response. Raises KubernetesError if they do not have the API's format."""
     meta, items = found.get("metadata") or {}, found.get("items") or []
     if (
         not isinstance(meta, dict)
@@ -98,13 +98,13 @@ def name_kinds(found: Object, items: Sequence[Object]) -> None:
 
 
 class _Placed(Protocol):
-    """A client."""
+    """A client that can resolve the namespace for a resource."""
 
     def place(self, resource: Resource, namespace: str | None = None) -> Any: ...
 
 
 def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str:
-    """The namespace of one object. Raises UsageError for `*`."""
+    """Return the namespace of a single object. Raises UsageError for `*`."""
     place: str = client.place(resource, namespace)
     if place == EVERYWHERE:
         raise UsageError("kube/no-namespace", f"a {resource.kind} needs a namespace", hint="--namespace NAME")
@@ -112,7 +112,7 @@ def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str
 
 
 def replaced_lists(patch: Any, path: str = "") -> list[str]:
-    """The paths of lists of named items, such as containers: a merge patch replaces them, a strategic one merges them."""
+    """Return the paths of lists of named items, such as containers, which a merge patch replaces and a strategic one merges."""
     if isinstance(patch, list):
         return [path] if any(isinstance(each, dict) and "name" in each for each in patch) else []
     fields = patch.items() if isinstance(patch, dict) else ()
@@ -120,7 +120,7 @@ def replaced_lists(patch: Any, path: str = "") -> list[str]:
 
 
 def named(name: str) -> str:
-    """The name. Raises UsageError if it is empty."""
+    """Return `name` unchanged. Raises UsageError if the name is empty."""
     if not name:
         raise UsageError("kube/no-object", "an object needs a name here", hint="add `metadata.name`")
     return name

@@ -1,4 +1,4 @@
-"""Kinds that every server since Kubernetes 1.25 serves, so that asking for pods needs no discovery first.
+"""Lists the kinds that every server since Kubernetes 1.25 serves, so that a request for pods needs no discovery first.
 
 From the API reference of Kubernetes 1.36 (kubernetes.io/docs/reference/kubernetes-api); a test compares it with a real server.
 """

@@ -25,29 +25,29 @@ Call: TypeAlias = Generator[Any, Any, T]
 
 @dataclass(frozen=True, slots=True)
 class Later:
-    """Something that the client does itself."""
+    """A function that `client.run` calls with the client."""
 
     work: Callable[[Any], Any]
 
 
 def later(work: Callable[[Any], Any]) -> Call[Any]:
-    """A call of one such thing."""
+    """Return a call that runs `work` with the client."""
     return (yield Later(work))
 
 
 def ask(request: Request) -> Call[Answer]:
-    """The answer to one request, whatever its status."""
+    """Return a call that sends one request and returns the response, whatever its status."""
     answer: Answer = yield request
     return answer
 
 
 def asked(request: Request) -> Call[Object]:
-    """The object that the server answers with. Raises ApiError, KubernetesError."""
+    """Return a call that sends one request and returns the object in the response. Raises ApiError, KubernetesError."""
     return document((yield from ask(request)), request)
 
 
 class Calls:
-    """`client.api`: each method of the client as a call. What is set here is set on the client."""
+    """`client.api`: offers each method of the client as a call. Attributes set on this object are set on the client."""
 
     def __init__(self, client: Any) -> None:
         self.__dict__["_client"] = client
@@ -76,10 +76,10 @@ class Calls:
 
 
 class KindCalls:
-    """`client.kinds`: `client.resource` and its like as calls."""
+    """`client.kinds`: offers `client.resource` and the related methods as calls."""
 
     def find(self, name: Any) -> Call[Any]:
-        """`client.resource`."""
+        """Return `client.resource` as a call."""
         return later(lambda client: client.resource(name))
 
     def of(self, api_version: str, kind: str) -> Call[Any]:
@@ -87,9 +87,9 @@ class KindCalls:
         return self.find(f"{api_version}/{kind}")
 
     def category(self, name: str) -> Call[Any]:
-        """`client.category`."""
+        """Return `client.category` as a call."""
         return later(lambda client: client.category(name))
 
     def all(self, *, fresh: bool = False) -> Call[Any]:
-        """`client.resources`."""
+        """Return `client.resources` as a call."""
         return later(lambda client: client.resources(fresh=fresh))

@@ -1,4 +1,4 @@
-"""Equal reads that are under way at the same time, made once.
+"""Combines identical concurrent reads into one request.
 
 A read joins one that is under way only if none of this client's own changes came to an end since that one began: who has just
 changed something never gets an answer from before. (Changes by others may be newer than the answer by as long as it took.)
@@ -22,7 +22,7 @@ def _key(epoch: int, request: Request) -> Key:
 
 
 class SharedReads:
-    """For threads. `saved` counts the reads that were not made."""
+    """Shares identical concurrent reads between threads. `saved` counts the requests that were avoided."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -30,7 +30,7 @@ class SharedReads:
         self._under_way: dict[Key, Future[Answer]] = {}
 
     def carry(self, request: Request, make: Callable[[], Answer]) -> Answer:
-        """The answer: of one that is under way, or of `make`. Raises what that raises."""
+        """Return the response of an identical running read, or else of `make`. Raises the errors of that read."""
         if request.method != "GET":
             try:
                 return make()
@@ -72,14 +72,14 @@ class SharedReads:
 
 
 class AsyncSharedReads:
-    """For the tasks of one event loop. A task that is cancelled does not take those with it that joined its read."""
+    """Shares identical reads between the tasks of one event loop. Cancelling one task does not cancel the others."""
 
     def __init__(self) -> None:
         self._epoch = self.saved = 0
         self._under_way: dict[Key, asyncio.Task[Answer]] = {}
 
     async def carry(self, request: Request, make: Callable[[], Awaitable[Answer]]) -> Answer:
-        """The answer: of one that is under way, or of `make`. Raises what that raises."""
+        """Return the response of an identical running read, or else of `make`. Raises the errors of that read."""
         if request.method != "GET":
             try:
                 return await make()
@@ -102,6 +102,6 @@ class AsyncSharedReads:
 
 
 def _retrieve_exception(task: asyncio.Task[Answer]) -> None:
-    """A failure that all who waited for it left is no defect."""
+    """Mark the task's exception as retrieved: a failure that no caller waits for any more is not a bug."""
     if not task.cancelled():
         task.exception()

@@ -1,4 +1,4 @@
-"""How a cluster is reached and who asks: everything that a client needs, in one frozen value."""
+"""Defines the immutable value that holds everything a client needs: how to reach a cluster, and as which user."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class ExecPlugin(msgspec.Struct, frozen=True):
     interactive: Interactive = "IfAvailable"
 
     def answer(self, *, refused: bool) -> tuple[Secret, float] | None:
-        """A token and its end, from a subclass that needs no process for it. `refused`: the server did not accept the last."""
+        """Return a token and its expiry, in a subclass that needs no process. `refused`: the last token was rejected."""
         return None
 
 
@@ -48,7 +48,7 @@ class Oidc(msgspec.Struct, frozen=True):
 
 
 class Impersonation(msgspec.Struct, frozen=True):
-    """Whom to act as (kubernetes.io, "User Impersonation"). All but `user` need it."""
+    """The user to impersonate (kubernetes.io, "User Impersonation"). The other fields require `user`."""
 
     user: str
     groups: tuple[str, ...] = ()
@@ -69,7 +69,7 @@ class Impersonation(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """One cluster as one user. `ca` is PEM; with none, the system's authorities are asked. `name` is for people.
+    """The settings for one cluster and one user. `ca` is PEM; if empty, the system's CAs are used. `name` is for display.
 
     With a `route`, sockets come from it; `server` still is the URL that is asked for. A proxy is not used then.
     """
@@ -110,14 +110,14 @@ class Connection:
                 object.__setattr__(self, name, convert(value))
 
     def cluster_id(self) -> str:
-        """A digest of where the cluster is, for files that are kept about it. Says nothing of the user."""
+        """Return a digest of the cluster's address and CA, for naming files about the cluster. The user is not included."""
         import hashlib  # 2 ms, like OpenSSL's digests below it
 
         parts = (self.server.encode(), self.ca, self.tls_server_name.encode())
         return hashlib.sha256(b"\0".join(parts)).hexdigest()[:32]
 
     def key(self) -> str:
-        """A digest of cluster, credentials and all the rest: equal for equal connections. Means nothing outside this process."""
+        """Return a digest of all settings, which is equal for equal connections. It is valid only within this process."""
         import hashlib
 
         digest = hashlib.blake2b(key=_KEY, digest_size=24)
@@ -128,7 +128,7 @@ class Connection:
 
 
 def _plain(value: object) -> object:
-    """With secrets as what they are, so that two of them differ."""
+    """Return the value with its secrets revealed, so that different secrets give different digests."""
     if isinstance(value, Secret):
         return value.reveal()
     if isinstance(value, msgspec.Struct):

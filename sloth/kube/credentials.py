@@ -1,4 +1,4 @@
-"""Who we are, as headers and client certificates: tokens, token files that change, identity providers, exec plugins.
+"""Provides a connection's authentication headers and client certificate, from tokens, token files, OIDC or exec plugins.
 
 Sources: kubernetes.io, "Authenticating" (client-go credential plugins: input and output formats, interactive mode);
 KEP-541 (external credential providers: a 401 makes the credential invalid).
@@ -36,7 +36,7 @@ _PLUGIN_TIME = 120.0  # seconds for a plugin: people may have to type something
 
 
 class Given(msgspec.Struct, frozen=True):
-    """What a plugin gave."""
+    """The credential that an exec plugin returned."""
 
     token: Secret | None = None
     certificate: bytes = b""
@@ -56,7 +56,7 @@ class Credentials:
         self._renewal = _renewal(connection.oidc, now) if connection.oidc else None
 
     def headers(self, refused: Mapping[str, str] | None = None) -> dict[str, str]:
-        """The Authorization header, if any. `refused`: these were answered with 401, so ask again. Raises CredentialsError."""
+        """Return the Authorization header, if any. If `refused` got a 401, renew the token. Raises CredentialsError."""
         connection = self._connection
         if refused is not None:
             self._check_certificate()
@@ -84,7 +84,7 @@ class Credentials:
         return None
 
     def _check_certificate(self) -> None:
-        """The server says only `Unauthorized`, whatever is wrong. Raises ApiError if the reason or the remedy is known."""
+        """Raise ApiError if the cause or fix of a rejected certificate is known. The server says only `Unauthorized`."""
         shown = None if self._connection.plugin else self.certificate()
         why = unfit(shown[0], self._now()) if shown else ""
         if why or (shown and self._connection.renewal):
@@ -140,7 +140,7 @@ def _bearer(token: Secret | None) -> dict[str, str]:
 
 
 def run_plugin(plugin: ExecPlugin, connection: Connection) -> Given:
-    """Run it and read what it prints. Raises CredentialsError."""
+    """Run an exec plugin and parse the credential that it prints. Raises CredentialsError."""
     import subprocess
 
     terminal = sys.stdin is not None and sys.stdin.isatty()
@@ -197,7 +197,7 @@ def exec_info(plugin: ExecPlugin, connection: Connection, *, interactive: bool) 
 
 
 def read_credential(text: bytes, plugin: ExecPlugin) -> Given:
-    """The plugin's output. Raises CredentialsError, which does not quote it."""
+    """Parse the plugin's output. Raises CredentialsError, which never quotes the output."""
     try:
         found = json.loads(text)
         status = found["status"]
@@ -229,5 +229,5 @@ def _failed(plugin: ExecPlugin, why: str) -> CredentialsError:
 
 
 def _is_sloth(plugin: ExecPlugin) -> bool:
-    """Return whether the plugin is sloth, which opens the record for a managed cluster's token."""
+    """Return whether the plugin is sloth itself, which opens the state to get a managed cluster's token."""
     return os.path.basename(plugin.command) == "sloth" or plugin.args[:3] == ("-P", "-m", "sloth")

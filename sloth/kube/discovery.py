@@ -1,4 +1,4 @@
-"""Which kinds a server serves: aggregated discovery, and group by group where a server has none (before Kubernetes 1.26).
+"""Discovers the kinds that a server serves, by aggregated discovery or (before Kubernetes 1.26) group by group.
 
 Format: k8s.io/api/apidiscovery/v2 (APIGroupDiscoveryList); KEP-3352 (content negotiation, ETag).
 """
@@ -20,7 +20,7 @@ ACCEPT = (
 
 
 class Found(msgspec.Struct, frozen=True):
-    """What was discovered: preferred versions first, and the ETags by which it can be asked whether it is still so."""
+    """The discovered resources, preferred versions first, and the ETags with which to check that they are still current."""
 
     resources: tuple[Resource, ...]
     etags: tuple[str, str] = ("", "")
@@ -33,7 +33,7 @@ def roots(before: Found | None = None) -> list[Request]:
 
 
 def aggregated_answers(answers: Sequence[Answer], requests: Sequence[Request]) -> Found | None:
-    """What they say; None if the server knows only lists for each group. Raises ApiError."""
+    """Parse the responses of aggregated discovery. Return None if the server has only per-group lists. Raises ApiError."""
     for answer, request in zip(answers, requests, strict=True):
         ok(answer, request)
     if not all(_LIST in answer.headers.get("content-type", "") for answer in answers):
@@ -81,7 +81,7 @@ def group_versions(core: Answer, groups: Answer) -> list[Request]:
 
 
 def plain_answers(answers: Sequence[Answer]) -> Found:
-    """What they say; a group whose own server does not answer is left out."""
+    """Parse the resource lists of the group versions. A group whose own server does not respond is left out."""
     return Found(tuple(each for answer in answers if answer.status < 400 for each in plain(loads(answer.body))))
 
 

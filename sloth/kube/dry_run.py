@@ -1,4 +1,4 @@
-"""Changes that the server only tries (kubernetes.io, "Kubernetes API Concepts", Dry-run): it answers as if it had made them."""
+"""Turns requests into dry runs, to which the server responds as if it had made the change (kubernetes.io, API Concepts)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the API server refuses, as failures with something to do next.
+"""Converts the API server's error responses into errors with a hint on what to do next.
 
 The server's `Status` object (API conventions, "Response Status Kind") gives reason, message and causes; where there is none, as
 from a proxy in between, the HTTP status does.
@@ -31,7 +31,7 @@ class Cause(msgspec.Struct, frozen=True):
 
 
 class ApiError(KubernetesError):
-    """The API server refused. `status` is HTTP's, `reason` the API's (`NotFound`, `Conflict` …), `causes` are fields."""
+    """An error response of the API server: the HTTP `status`, the API's `reason` (`NotFound`), and the `causes` by field."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class ApiError(KubernetesError):
 
 
 class UnknownKindError(UsageError, ApiError):
-    """The server has no kind of this name. `except ApiError` catches it; for a command it is a wrong command line."""
+    """The server has no kind of this name. `except ApiError` catches this error; a command treats it as a usage error."""
 
     def __init__(self, name: str) -> None:
         summary, hint = f"the cluster has no kind `{name}`", "sloth kube api-resources"
@@ -104,7 +104,7 @@ _SERVER = _Case("kube/server", "the API server failed", "sloth status")
 
 
 def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") -> ApiError:
-    """The failure that a Status object means. Watches send one within an answer of 200."""
+    """Build the ApiError for a Status object. A watch sends such an object inside a response with status 200."""
     http = int(status.get("code") or http)
     reason = str(status.get("reason") or _BY_STATUS.get(http, ""))
     if is_for_member() and knows_guessable_value():
@@ -138,14 +138,14 @@ def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") ->
 
 
 def _hide_values(message: str) -> str:
-    """Redact a message. To a patch that it cannot decode, the server answers with the whole stored object."""
+    """Redact a message. The server responds to a patch that it cannot decode with the whole stored object."""
     from sloth.model.redaction import redact  # slow to import
 
     return redact(_QUOTED_OBJECT.sub(lambda found: MASK if "metadata" in found[0] else found[0], message))
 
 
 def _typed(hint: str, what: str) -> str:
-    """With the verb and the kind of the request (`get pods default/web`) in place of VERB and KIND, if it tells them."""
+    """Replace VERB and KIND in `hint` with the verb and kind from `what` (`get pods default/web`), if it has them."""
     found = _REQUEST_WORDS.match(what)
     if not found:
         return hint
@@ -163,7 +163,7 @@ def status_object(body: bytes) -> dict[str, Any]:
 
 
 class ImmutableFields(KubernetesError):
-    """The refusal `kube/immutable`, with what a caller needs to word it for its own users."""
+    """The error `kube/immutable`, with the details that a caller needs to write its own message."""
 
     can_recreate = False  # deleting the object first would lose nothing
     detail_without_values = ""

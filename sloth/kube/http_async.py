@@ -1,4 +1,4 @@
-"""HTTP for the async client, over httpx2: the same as `http_sync`, to be awaited."""
+"""Implements HTTP for the async client over httpx2. It is the async counterpart of `http_sync`."""
 
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ Upgraded = httpx2.Response
 
 
 class Stream:
-    """A response whose body is taken as it comes."""
+    """A response whose body is read as it arrives."""
 
     def __init__(self, response: httpx2.Response) -> None:
         self._response = response
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        """Pieces of the body. Raises what FAULTS are."""
+        """Yield the chunks of the body. Raises the exceptions in `FAULTS`."""
         async for piece in self._response.aiter_bytes():
             yield piece
 
     def shut(self) -> None:
-        """End the connection; what reads from it sees the end."""
+        """Shut down the connection, so that a reader sees the end of the stream."""
         with suppress(OSError):  # it may have ended already
             self._response.extensions["network_stream"].get_extra_info("socket").shutdown(socket.SHUT_RDWR)
 
@@ -62,19 +62,19 @@ class Connections:
         self._lasting: httpx2.AsyncClient | None = None  # what is kept for long must not use up the pool that requests wait for
 
     async def send(self, request: Request) -> Answer | Broken:
-        """One request and its whole answer."""
+        """Send one request and return its complete response."""
         try:
             return _answer(await self._client.send(self._built(self._client, request)))
         except FAULTS as error:
             return broken_by(error)
 
     async def open(self, request: Request, read: float) -> Stream | Answer | Broken:
-        """Send a request whose answer is taken as it comes; an Answer if it is a refusal. `read`: seconds without a byte."""
+        """Open a streamed response, or return an Answer for an error status. `read` is the idle timeout in seconds."""
         found = await self._opened(self._client, request, read)
         return Stream(found) if isinstance(found, httpx2.Response) else found
 
     async def upgrade(self, request: Request) -> Upgraded | Answer | Broken:
-        """Send a request after which the connection speaks another protocol; an Answer if it is a refusal."""
+        """Upgrade a connection to another protocol, or return an Answer for an error status."""
         if self._lasting is None:
             self._lasting = httpx2.AsyncClient(**settings(self._connection, self._certificate, lasting=True))
         return await self._opened(self._lasting, request, READ)
@@ -116,7 +116,7 @@ class Connections:
 def settings(
     connection: Connection, certificate: tuple[bytes, Secret] | None, *, lasting: bool = False, http2: bool = False
 ) -> dict[str, Any]:
-    """Arguments for httpx2.AsyncClient. `lasting`: for upgrades, which have no bound and are HTTP/1.1.
+    """Return the arguments for httpx2.AsyncClient. `lasting` is for upgrades, which use HTTP/1.1 and have no connection limit.
 
     `http2`: that, where the server has it and the extra is installed. Raises KubernetesError, CredentialsError.
     """
@@ -150,7 +150,7 @@ def _answer(response: httpx2.Response) -> Answer:
 
 
 def broken_by(error: httpx2.TransportError | httpx2.DecodingError | httpx2.InvalidURL) -> Broken:
-    """What went wrong instead of an answer."""
+    """Convert an httpx2 error to a `Broken`, which says whether the request was sent and whether the certificate failed."""
     text = str(error) or type(error).__name__
     cause: BaseException | None = error
     while cause is not None:

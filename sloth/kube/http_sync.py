@@ -1,4 +1,4 @@
-"""HTTP for the sync client, over `http.client`: kept connections, streams that another thread can end, upgrades."""
+"""Implements HTTP for the sync client over `http.client`: keep-alive, streams that another thread can end, and upgrades."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class UnsentError(Exception):
 
 
 class Upgraded(msgspec.Struct, frozen=True):
-    """A connection after its upgrade: the socket, and bytes that came right behind the answer. Headers are in lower case."""
+    """An upgraded connection: the socket, and the bytes that arrived right after the response. Header names are lower case."""
 
     sock: socket.socket
     early: bytes
@@ -49,13 +49,13 @@ class Upgraded(msgspec.Struct, frozen=True):
     headers: Mapping[str, str]
 
     def close(self) -> None:
-        """Close it."""
+        """Close the socket."""
         with suppress(OSError):
             self.sock.close()
 
 
 class _Response(HTTPResponse):
-    """Passes over every answer before the last one, not only 100 (RFC 9110, 15.2)."""
+    """An HTTP response that skips all interim (1xx) responses, not only status 100 (RFC 9110, 15.2)."""
 
     def _read_status(self) -> tuple[str, int, str]:
         while True:
@@ -73,7 +73,7 @@ class _Link(HTTPConnection):
 
 
 class _Dialled(_Link):
-    """On a socket that `dial` gives."""
+    """A connection whose socket is created by `dial`."""
 
     dial: Callable[[float], socket.socket]
 
@@ -86,7 +86,7 @@ class _Dialled(_Link):
 
 
 class Stream:
-    """A response whose body is taken as it comes."""
+    """A response whose body is read as it arrives."""
 
     def __init__(self, sock: socket.socket, response: HTTPResponse) -> None:
         self._sock, self._response = sock, response
@@ -100,14 +100,14 @@ class Stream:
         return _answered(self._response, whole=False)
 
     def gather(self, seconds: float, wait: Callable[[float], object]) -> None:
-        """From now on, let pieces that come in quick succession gather for so many seconds, spent in `wait`.
+        """From now on, call `wait` for `seconds` when chunks arrive in quick succession, so that several are read at once.
 
         Waking up for each costs more than reading several at once. A piece that comes alone is given at once.
         """
         self._seconds, self._wait = seconds, wait
 
     def __iter__(self) -> Iterator[bytes]:
-        """Pieces of the body. Raises what FAULTS are."""
+        """Yield the chunks of the body. Raises the exceptions in `FAULTS`."""
         pieces = self._pieces()
         while True:
             began = time.monotonic()
@@ -197,7 +197,7 @@ class Connections:
         self._closed = False
 
     def send(self, request: Request) -> Answer | Broken:
-        """One request and its whole answer."""
+        """Send one request and return its complete response."""
         if not self._room.acquire(timeout=self._read):
             return Broken(f"all {CONNECTIONS} connections have been busy for {self._read:g} s", sent=False)
         link = None
@@ -219,12 +219,12 @@ class Connections:
             self._room.release()
 
     def open(self, request: Request, read: float) -> Stream | Answer | Broken:
-        """Send a request whose answer is taken as it comes; an Answer if it is a refusal. `read`: seconds without a byte."""
+        """Open a streamed response, or return an Answer for an error status. `read` is the idle timeout in seconds."""
         found = self._opened(request, read)
         return Stream(*found) if isinstance(found, tuple) else found
 
     def upgrade(self, request: Request) -> Upgraded | Answer | Broken:
-        """Send a request after which the connection speaks another protocol; an Answer if it is a refusal."""
+        """Upgrade a connection to another protocol, or return an Answer for an error status."""
         found = self._opened(request, self._read)
         if not isinstance(found, tuple):
             return found
@@ -234,7 +234,7 @@ class Connections:
         return Upgraded(sock, early, response.status, _answered(response, whole=False).headers)
 
     def _opened(self, request: Request, read: float) -> tuple[socket.socket, HTTPResponse] | Answer | Broken:
-        """On a connection of its own."""
+        """Send a request on a dedicated connection, and return the socket and the unread response, or the failure."""
         try:
             link = self._connected()
             sock = link.sock
@@ -259,7 +259,7 @@ class Connections:
         return sock, response
 
     def _exchange(self, link: _Link, request: Request, read: float) -> HTTPResponse:
-        """Send a request: the response, as far as its headers. Raises UnsentError, and what FAULTS are."""
+        """Send a request and read the response up to its headers. Raises UnsentError and the exceptions in `FAULTS`."""
         link.sock.settimeout(read)
         try:
             link.putrequest(request.method, self._prefix + request.target, skip_host=True, skip_accept_encoding=True)
@@ -275,7 +275,7 @@ class Connections:
         return link.getresponse()
 
     def _waiting(self) -> _Link:
-        """A kept connection that is still open, or a new one. Raises UnsentError."""
+        """Return an idle keep-alive connection that is still open, or a new connection. Raises UnsentError."""
         while True:
             with self._lock:
                 link = self._kept.pop() if self._kept else None
@@ -307,7 +307,7 @@ class Connections:
         return link
 
     def close(self) -> None:
-        """Close what waits to be used again, and end streams; a request that is under way still gets its answer."""
+        """Close the idle connections and end the streams. A request in progress still gets its response."""
         with self._lock:
             self._closed = True
             kept, self._kept = self._kept, []
@@ -319,7 +319,7 @@ class Connections:
 
 
 def _answered(response: HTTPResponse, *, whole: bool = True) -> Answer:
-    """The answer; without its body unless it is read as a `whole`. Names of headers in lower case, values joined by commas."""
+    """Convert a response to an Answer, with its body only if `whole`. Header names are lower case; repeats are comma-joined."""
     headers: dict[str, str] = {}
     for name, value in response.headers.items():
         key, text = name.lower(), value.strip()
@@ -355,7 +355,7 @@ def _is_readable(sock: socket.socket) -> bool:
 
 
 def _early(sock: socket.socket, response: HTTPResponse) -> bytes:
-    """What has come already behind what was read."""
+    """Return the bytes that have arrived but were not read yet, without blocking."""
     patience = sock.gettimeout()
     try:
         sock.settimeout(0)

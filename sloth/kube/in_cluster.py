@@ -13,7 +13,7 @@ ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
 
 def in_cluster(env: Mapping[str, str] = os.environ, account: Path = ACCOUNT) -> Connection:
-    """From the service account that the kubelet mounts; its token is read again when it is renewed. Raises UsageError."""
+    """Build the connection from the pod's mounted service account. A renewed token is read again. Raises UsageError."""
     host, port = env.get("KUBERNETES_SERVICE_HOST", ""), env.get("KUBERNETES_SERVICE_PORT", "")
     token = account / "token"
     if not host or not port or not token.is_file():

@@ -1,4 +1,4 @@
-"""An informer: one watch in a thread of its own, a store that is always near the truth, and any number of subscribers."""
+"""Implements an informer: a watch in its own thread keeps a local store current and notifies any number of subscribers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ BATCH = 0.05  # seconds
 
 
 class Informer:
-    """Use it as a context manager; `synced` waits for the first list.
+    """Watches objects in a thread and caches them in `store`. Use it as a context manager; `synced` waits for the first list.
 
     >>> with Informer(client, "pods", "*", indexers={"node": lambda pod: [pod["spec"].get("nodeName", "")]}) as pods:
     ...     pods.synced(30)
@@ -90,7 +90,7 @@ class Informer:
             raise not_synced(self._kind, timeout)
 
     def subscribe(self, limit: int = QUEUE) -> Subscription:
-        """Everything in the store as ADDED, then every change. `limit`: objects with a waiting change.
+        """Subscribe to all stored objects as ADDED, then to every change. `limit` caps the objects with a queued change.
 
         >>> with Informer(client, "pods") as pods:
         ...     for event in pods.subscribe():
@@ -127,7 +127,7 @@ class Informer:
                     each.close()
 
     def _opened(self, body: Body) -> None:
-        """A stream is open, so the list before it has been taken in."""
+        """Mark the first list as loaded when the watch stream opens, and keep the stream so that `stop` can end it."""
         self._first.set()
         body.stream.gather(self._batch, self._stop.wait)
         with self._lock:

@@ -19,7 +19,7 @@ _TURN = 100  # events after which others of the loop have their turn
 
 
 class AsyncSubscription:
-    """A subscriber's own queue, for one task: the latest waiting change of each object, and at most so many of them.
+    """One task's bounded queue of changes, which holds only the latest pending change of each object.
 
     When more objects than that changed, the queue is emptied and `lagged` counts it: the reader reads the store again.
     """
@@ -35,21 +35,21 @@ class AsyncSubscription:
 
     @property
     def merged(self) -> int:
-        """How many changes became one with an earlier one."""
+        """How many changes were merged with an earlier change."""
         return self._queue.merged
 
     def put(self, event: Event) -> None:
-        """Take a change; never waits."""
+        """Queue a change without blocking."""
         self._queue.put(event)
         self._changed.set()
 
     def close(self) -> None:
-        """Let the reader come to an end after what is waiting."""
+        """Close the queue. The reader still receives the queued changes."""
         self._queue.close()
         self._changed.set()
 
     async def take(self, timeout: float | None = None) -> Event | None:
-        """The next change; None if it was closed, lags (`behind` says so) or `timeout` seconds are over."""
+        """Return the next change, or None if the queue is closed, has overflowed (see `behind`), or `timeout` has passed."""
         try:
             async with asyncio.timeout(timeout):
                 while True:
@@ -62,17 +62,17 @@ class AsyncSubscription:
             return None
 
     def behind(self) -> bool:
-        """Whether changes were thrown away since this was asked last: read the store, then go on."""
+        """Return whether changes were dropped since the last call. If so, read the store again and then continue."""
         return self._queue.behind()
 
     async def __aiter__(self) -> AsyncIterator[Event]:
-        """Changes until it is closed, or lags: ask `behind` then."""
+        """Yield changes until the queue is closed or overflows. Call `behind` to detect an overflow."""
         while (event := await self.take()) is not None:
             yield event
 
 
 class AsyncInformer:
-    """Use it as a context manager; `synced` waits for the first list.
+    """Watches objects in a task and caches them in `store`. Use it as a context manager; `synced` waits for the first list.
 
     A failure that going on cannot mend (not allowed, no such kind) ends it; `synced` and `failure` give it. Its task lets others
     have their turn while it takes in much at once.
@@ -137,7 +137,7 @@ class AsyncInformer:
             raise self.failure
 
     def subscribe(self, limit: int = QUEUE) -> AsyncSubscription:
-        """Everything in the store as ADDED, then every change. `limit`: objects with a waiting change.
+        """Subscribe to all stored objects as ADDED, then to every change. `limit` caps the objects with a queued change.
 
         >>> async with AsyncInformer(client, "pods") as pods:
         ...     async for event in pods.subscribe():

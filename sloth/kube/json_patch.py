@@ -54,7 +54,7 @@ def _add(holder: dict[str, Any], path: str, value: Any) -> None:
 
 
 def _locate(holder: dict[str, Any], path: str) -> tuple[Any, Any]:
-    """The map or list that holds what the path names, and its key or index there."""
+    """Return the map or list that contains the value at `path`, and the value's key or index."""
     parent: Any = holder
     *steps, last = (step.replace("~1", "/").replace("~0", "~") for step in path.split("/"))
     if (steps or [last])[0]:

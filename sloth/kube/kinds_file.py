@@ -1,4 +1,4 @@
-"""Discoveries kept in a file between runs, one per server. A file that cannot be read counts as none."""
+"""Caches discovery results between runs, in one file per server. An unreadable file counts as a cache miss."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ class KindsFile:
         self._path = folder / f"{cluster_id}.msgpack"
 
     def load(self) -> Found | None:
-        """What was kept, or None."""
+        """Return the cached discovery result, or None."""
         try:
             return msgspec.msgpack.decode(self._path.read_bytes(), type=Found)
         except (OSError, msgspec.DecodeError, msgspec.ValidationError):
             return None
 
     def save(self, found: Found) -> None:
-        """Keep it. A cache that cannot be written is no failure."""
+        """Cache the discovery result. Write errors are ignored."""
         from sloth.files.durable import replace_file  # most runs only load
 
         with contextlib.suppress(OSError):

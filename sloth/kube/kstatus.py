@@ -1,4 +1,4 @@
-"""Whether an object has become what its spec says, from the object alone.
+"""Determines from an object alone whether the object has reached the state that its spec describes.
 
 Rules and their order: kubernetes-sigs/cli-utils, pkg/kstatus (README.md, status/core.go). A Job that has begun counts as
 current there; here it is in progress until it completes, since who waits for a Job waits for its end.
@@ -15,7 +15,7 @@ Word = Literal["Current", "InProgress", "Failed", "Terminating"]
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """The state and why. `word` Current: done; Failed: waiting is no use."""
+    """An object's state (`word`) and the reason (`why`). `Current` means done; `Failed` means that waiting will not help."""
 
     word: Word
     why: str = ""
@@ -26,7 +26,7 @@ Item = Mapping[str, Any]
 
 
 def health(item: Item) -> Health:
-    """Deletion, generation and the standard conditions first, then the kind's own rules, then `Ready`."""
+    """Return an object's health: check deletion, generation and standard conditions, then the kind's rules, then `Ready`."""
     meta, status = item.get("metadata") or {}, item.get("status") or {}
     if meta.get("deletionTimestamp"):
         return Health("Terminating", "it is being deleted")
@@ -69,7 +69,7 @@ def _busy(why: str) -> Health:
 
 
 def _counted(wanted: int, status: Item, **names: str) -> Health | None:
-    """The first counter of the status that is below what is wanted."""
+    """Return `InProgress` for the first status counter that is below `wanted`, or None if no counter is."""
     for name, word in names.items():
         have = status.get(name) or 0
         if have < wanted:

@@ -1,4 +1,4 @@
-"""kubeconfig files: found, merged and read into a Connection.
+"""Finds and merges kubeconfig files, and builds a Connection from them.
 
 The rules are those of kubernetes.io, "Organizing Cluster Access Using kubeconfig Files": an explicit file stands alone; else
 the files of `KUBECONFIG`, else ~/.kube/config; missing files are passed over; the first file to have a name or a value wins;
@@ -53,20 +53,20 @@ class _File(msgspec.Struct, rename={"current": "current-context"}):
 
 
 class Overrides(msgspec.Struct, frozen=True):
-    """Fields in place of those of a context's cluster and user, and another user of the kubeconfig."""
+    """Values that override the fields of a context's cluster and user, or that select another user of the kubeconfig."""
 
     cluster: Mapping[str, Any] = {}
     user: Mapping[str, Any] = {}
     user_name: str = ""
 
     def of_cluster(self, cluster: Mapping[str, Any]) -> dict[str, Any]:
-        """What is said of whom to trust replaces all of that; a new address has a name of its own."""
+        """Override a cluster's fields. A trust setting replaces all trust settings; a new server drops `tls-server-name`."""
         trusts = self.cluster.get(_INSECURE) or "certificate-authority" in self.cluster
         gone = [*(_TRUST if trusts else ()), *(["tls-server-name"] if "server" in self.cluster else ())]
         return {**{key: value for key, value in cluster.items() if key not in gone}, **self.cluster}
 
     def of_user(self, user: Mapping[str, Any]) -> dict[str, Any]:
-        """Credentials replace all others: the server would prefer a client certificate to a token, with all its rights."""
+        """Replace all of a user's credentials, or the server would prefer a client certificate's permissions to a token."""
         if not self.user:
             return dict(user)
         return {**{key: value for key, value in user.items() if key.startswith("as")}, **self.user}
@@ -76,7 +76,7 @@ NO_OVERRIDES = Overrides()
 
 
 class Kubeconfig(msgspec.Struct):
-    """Merged files: entries by name, each as its file has it (paths made absolute). `homes`: the file of each user, if known."""
+    """Merged kubeconfig files: the entries by name, with absolute paths. `homes` maps each user to its file, if known."""
 
     clusters: dict[str, dict[str, Any]] = msgspec.field(default_factory=dict)
     users: dict[str, dict[str, Any]] = msgspec.field(default_factory=dict)
@@ -87,7 +87,7 @@ class Kubeconfig(msgspec.Struct):
     def connection(
         self, context: str = "", *, cluster: str = "", user: str = "", namespace: str = "", overrides: Overrides = NO_OVERRIDES
     ) -> Connection:
-        """What a context says, each part of it replaceable. Raises UsageError (no such entry), KubernetesError (not usable)."""
+        """Build a context's connection, with overrides. Raises UsageError (unknown entry), KubernetesError (unusable)."""
         chosen = context or self.current
         if chosen and chosen not in self.contexts:
             raise self._unknown("context", chosen, self.contexts)
@@ -129,7 +129,7 @@ class Kubeconfig(msgspec.Struct):
 
 
 def paths(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> list[Path]:
-    """The files that count, in order."""
+    """Return the kubeconfig files to read, in order of precedence."""
     if explicit:
         return [explicit]
     listed = [Path(each) for each in env.get("KUBECONFIG", "").split(os.pathsep) if each]
@@ -137,7 +137,7 @@ def paths(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> 
 
 
 def load(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> Kubeconfig:
-    """Read and merge. Raises UsageError if an explicit file is missing, KubernetesError if a file is not a kubeconfig."""
+    """Read and merge the kubeconfig files. Raises UsageError if `explicit` is missing, KubernetesError for an invalid file."""
     if explicit and not explicit.is_file():
         import shlex
 
@@ -157,7 +157,7 @@ def load(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> K
 
 
 def read(text: bytes, name: str) -> dict[str, Any]:
-    """One file's document, the first one, as for kubectl. Raises KubernetesError."""
+    """Parse the first YAML document of a kubeconfig file, as kubectl does. Raises KubernetesError."""
     from sloth.files.yaml_nodes import NotReadable, decoded, nodes
 
     try:
@@ -174,7 +174,7 @@ def read(text: bytes, name: str) -> dict[str, Any]:
 
 
 def _value(node: Any, name: str = "") -> Any:
-    """Return the value of a node. A kubeconfig's fields are texts, whatever they look like: a token of digits."""
+    """Convert a YAML node to a value. Scalars stay strings whatever they look like, because a token may consist of digits."""
     if node is None or name == "extensions":
         from sloth.files.go_yaml import Values
 
@@ -196,7 +196,7 @@ def _value(node: Any, name: str = "") -> Any:
 
 
 def merge(documents: Sequence[tuple[dict[str, Any], Path]], files: Sequence[Path] = ()) -> Kubeconfig:
-    """Documents with their folders (and files, if they are to be written to), the first to name something wins.
+    """Merge documents, each given with its directory; the first entry of a name wins. `files` is needed only for writing back.
 
     Raises KubernetesError.
     """
@@ -243,7 +243,7 @@ def _absolute(body: dict[str, Any], folder: Path) -> dict[str, Any]:
 
 
 def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any], namespace: str) -> Connection:
-    """One cluster and one user. Reads the files that both name, and checks both. Raises KubernetesError."""
+    """Validate a cluster entry and a user entry, read the files they name, and build the connection. Raises KubernetesError."""
     wrong = [key for key, value in (*cluster.items(), *user.items()) if key in _TEXTS and not isinstance(value, str | None)]
     if wrong:
         raise broken(name, f"`{wrong[0]}` is not a string")
@@ -286,7 +286,7 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
 
 
 def _server(cluster: Mapping[str, Any], name: str) -> str:
-    """Its address. Without a scheme it is https if something says whom to trust (client-go: rest/url_utils.go)."""
+    """Return the cluster's URL. A missing scheme is https if a trust setting exists (client-go: rest/url_utils.go)."""
     server = str(cluster.get("server") or "").strip()
     scheme, mark, rest = server.partition("://")
     if server and not mark and "/" not in server:

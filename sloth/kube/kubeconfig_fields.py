@@ -12,14 +12,14 @@ from sloth.errors import KubernetesError
 
 
 def broken(name: str, why: str) -> KubernetesError:
-    """A kubeconfig that cannot be used. `why` quotes nothing of it but names."""
+    """Build the error for an unusable kubeconfig. `why` must quote only names from the kubeconfig, never values."""
     return KubernetesError(
         "kube/config-broken", f"the kubeconfig {name} is not usable", detail=why, hint="sloth explain kube/config-broken"
     )
 
 
 def content_of(body: Mapping[str, Any], key: str, name: str) -> bytes:
-    """What a field holds, in base64 beside it or in the file that it names. Raises KubernetesError."""
+    """Return a field's content, from its base64 `-data` field or from the file that the field names. Raises KubernetesError."""
     data, path = body.get(f"{key}-data"), body.get(key)
     if data:
         try:

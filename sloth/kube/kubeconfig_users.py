@@ -1,4 +1,4 @@
-"""The parts of a kubeconfig's user that few have: an exec plugin, an identity provider, whom to act as.
+"""Parses the less common settings of a kubeconfig user: exec plugin, identity provider and impersonation.
 
 Format: kubernetes.io, "kubeconfig (v1)" and "Authenticating" (client-go credential plugins).
 """
@@ -17,7 +17,7 @@ _PLUGIN_VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8
 
 
 def with_more(connection: Connection, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> Connection:
-    """The connection with these parts of its user. Raises KubernetesError."""
+    """Return the connection with the user's exec plugin, identity provider and impersonation. Raises KubernetesError."""
     name, plugin, provider = connection.name, user.get("exec"), user.get("auth-provider")
     checked = _plugin(plugin, cluster, name) if plugin else None
     # The plugin is not run beside other credentials (client-go: plugin/pkg/client/auth/exec, UpdateTransportConfig).
@@ -52,7 +52,7 @@ def _plugin(body: Any, cluster: Mapping[str, Any], name: str) -> ExecPlugin:
 
 
 def _oidc(body: Any, name: str) -> Oidc:
-    """The one auth provider that Kubernetes 1.26 left (client-go: plugin/pkg/client/auth/oidc)."""
+    """Parse the OIDC auth provider, the only provider left since Kubernetes 1.26 (client-go: plugin/pkg/client/auth/oidc)."""
     kind = body.get("name") if isinstance(body, dict) else None
     if kind != "oidc":
         raise broken(name, f"`auth-provider` {kind!r} was removed in Kubernetes 1.26; use `exec` with the provider's plugin")
@@ -76,7 +76,7 @@ def _oidc(body: Any, name: str) -> Oidc:
 
 
 def _extension(cluster: Mapping[str, Any]) -> object:
-    """What the cluster entry has for plugins, under this reserved name (client-go: ExecConfig, ProvideClusterInfo)."""
+    """Return the cluster's extension with the name reserved for exec plugins (client-go: ExecConfig, ProvideClusterInfo)."""
     for each in cluster.get("extensions") or ():
         if isinstance(each, dict) and each.get("name") == "client.authentication.k8s.io/exec":
             return each.get("extension")
@@ -94,7 +94,7 @@ def _acting_as(user: Mapping[str, Any], name: str) -> Impersonation:
 
 
 def _text(body: Mapping[str, Any], key: str, name: str) -> str:
-    """A field; empty if it is not there. Raises KubernetesError: it is no text."""
+    """Return a string field, or "" if the field is missing. Raises KubernetesError if the value is not a string."""
     value = body.get(key)
     if value is not None and not isinstance(value, str):
         raise broken(name, f"`{key}` is not a string")

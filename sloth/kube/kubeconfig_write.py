@@ -1,4 +1,4 @@
-"""How a kubeconfig is changed: under kubectl's lock, as a whole or not at all, in the encoding, mode and ownership that it has.
+"""Changes a kubeconfig atomically and under kubectl's lock, and preserves the file's encoding, mode and ownership.
 
 The lock (client-go: tools/clientcmd/config.go) is a file beside it with `.lock` at its end, so that neither loses what the other
 writes.
@@ -26,7 +26,7 @@ _MIN_OBSERVED = 1.0  # seconds for which it must be seen
 
 @contextmanager
 def locked(path: Path, now: Callable[[], float] = time.time, sleep: Callable[[float], None] = time.sleep) -> Iterator[str]:
-    """Hold kubectl's lock of this file; what is given says if a lock was taken away that a dead program had left.
+    """Hold kubectl's lock on the file. Yields a notice if a stale lock of a dead program was removed, otherwise "".
 
     Raises OSError: the folder cannot be written, or somebody does not let go.
     """
@@ -59,7 +59,7 @@ def locked(path: Path, now: Callable[[], float] = time.time, sleep: Callable[[fl
 
 
 def _taken_away(lock: Path, found: os.stat_result) -> bool:
-    """Whether that very lock is gone now, and not a new one that another program has put there meanwhile."""
+    """Remove the stale lock `found` and return True. If another program has created a new lock, keep it and return False."""
     aside = lock.with_name(f"{lock.name}.{secrets.token_hex(4)}")
     lock.rename(aside)
     try:
@@ -82,7 +82,7 @@ def write(path: Path, text: str, before: bytes) -> None:
 
 
 def _config(document: Edited, user: str) -> tuple[int, dict[str, Any]]:
-    """Which of the users that is, and its `auth-provider.config`."""
+    """Return the user's index in the list of users, and the user's `auth-provider.config`."""
     users = document.get("users") or []
     at = next((at for at, each in enumerate(users) if isinstance(each, dict) and each.get("name") == user), len(users))
     found = document.get("users", at, "user", "auth-provider", "config")

@@ -1,4 +1,4 @@
-"""Label selectors as people write them (`app=web,tier!=db,env in (a,b),!old`), for objects that no server selects.
+"""Parses label selectors (`app=web,tier!=db,env in (a,b),!old`) and evaluates them locally, without a server.
 
 The grammar is that of apimachinery, pkg/labels/selector.go.
 """
@@ -16,7 +16,7 @@ _TERM = re.compile(r"\s*(!?)\s*([\w./-]+)\s*(?:(==?|!=|\s(?:not)?in(?=[\s(]))\s*
 
 
 def selected(labels: Mapping[str, str], selector: str) -> bool:
-    """Whether the selector takes these labels; an empty one takes all. Raises UsageError."""
+    """Return whether the labels match the selector. An empty selector matches everything. Raises UsageError."""
     return selects({"matchExpressions": [_requirement(term)[0] for term in _terms(selector)]}, dict(labels))
 
 

@@ -1,4 +1,4 @@
-"""A page of a list whose objects are decoded when they are taken: as JSON they need a fifth of the room that dicts do."""
+"""Decodes the objects of a list page on demand, because raw JSON needs a fifth of the memory that dicts need."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _DECODER = msgspec.json.Decoder(_List)
 
 
 def lazy_list(answer: Answer) -> tuple[str, Iterator[Object]]:
-    """The token that continues the list, and the objects of this page, each with what it is. For one reader, once.
+    """Return the list's continue token and a single-use iterator over the page's objects, each with its apiVersion and kind.
 
     Raises KubernetesError here, or where an object is taken that has not the form of the API.
     """

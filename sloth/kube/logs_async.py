@@ -1,4 +1,4 @@
-"""Reading logs by the async client: one after the other, or followed side by side."""
+"""Reads container logs for the async client, either one after the other or by following them concurrently."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 async def found(
     transport: AsyncTransport, find: Callable[[], Awaitable[list[Source]]], *, follow: bool
 ) -> AsyncGenerator[LogLine, None]:
-    """Find the logs, and read them. Raises what both do."""
+    """Find the logs with `find`, and yield their lines. Raises the errors of finding and of reading."""
     async with aclosing(read(transport, await find(), follow=follow)) as lines:
         async for line in lines:
             yield line
 
 
 async def read(transport: AsyncTransport, sources: Sequence[Source], *, follow: bool) -> AsyncGenerator[LogLine, None]:
-    """Lines, until all logs end or the reader goes. Raises ApiError, ConnectError."""
+    """Yield log lines until all logs end or the caller stops iterating. Raises ApiError, ConnectError."""
     if not follow or len(sources) < 2:
         for source in sources:
             async with aclosing(_one(transport, source, QUIET if follow else SILENCE)) as lines:

@@ -1,4 +1,4 @@
-"""Reading logs by the sync client: one after the other, or followed side by side through one funnel."""
+"""Reads container logs for the sync client, either one after the other or by following them concurrently through one queue."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ QUIET = 24 * 3600.0  # seconds: a container that is followed may be silent for l
 
 
 def found(transport: Transport, find: Callable[[], list[Source]], *, follow: bool) -> Iterator[LogLine]:
-    """Find the logs at once, and read them as their lines are taken. Raises what both do."""
+    """Find the logs immediately with `find`, and read their lines lazily. Raises the errors of finding and of reading."""
     return read(transport, find(), follow=follow)
 
 
 def read(transport: Transport, sources: Sequence[Source], *, follow: bool) -> Iterator[LogLine]:
-    """Lines, until all logs end or the reader goes. Raises ApiError, ConnectError."""
+    """Yield log lines until all logs end or the caller stops iterating. Raises ApiError, ConnectError."""
     if follow and len(sources) > 1:
         yield from _MergedLogs(transport, sources)
         return
@@ -37,7 +37,7 @@ def read(transport: Transport, sources: Sequence[Source], *, follow: bool) -> It
 
 
 class _MergedLogs:
-    """A thread for each log, and room for so many lines; leaving it shuts every connection."""
+    """Merges logs through a bounded queue, with one thread for each log. Ending the iteration closes every connection."""
 
     def __init__(self, transport: Transport, sources: Sequence[Source]) -> None:
         self._transport, self._sources, self._left = transport, sources, len(sources)
@@ -102,7 +102,7 @@ class _MergedLogs:
         self._put(list(lines.end()))
 
     def _put(self, lines: list[LogLine]) -> bool:
-        """Wait for room; False if nobody reads any more."""
+        """Wait for space in the queue and add the lines. Return False if the reader has stopped."""
         with self._turn:
             self._turn.wait_for(lambda: self._over or len(self._waiting) < ROOM)
             self._waiting.extend(lines)

@@ -7,7 +7,7 @@ from typing import Any
 
 
 def is_same(one: Any, other: Any) -> bool:
-    """Whether two values are equal as JSON. For Python, `0 == False`."""
+    """Return whether two values are equal as JSON. Python's `==` is not enough, because `0 == False`."""
     if one != other:
         return False
     if isinstance(one, dict):
@@ -18,7 +18,7 @@ def is_same(one: Any, other: Any) -> bool:
 
 
 def difference(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
-    """The patch that makes `new` of `old`. Lists are replaced whole."""
+    """Return the merge patch that turns `old` into `new`. Lists are replaced as a whole."""
     patch: dict[str, Any] = {key: None for key in old if key not in new}
     for key, value in new.items():
         before = old.get(key)
@@ -43,7 +43,7 @@ def patched(item: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]
 
 
 def common(one: Mapping[str, Any], other: Mapping[str, Any], place: str = "") -> list[str]:
-    """The fields that both patches change, unless they change them alike."""
+    """Return the paths of the fields that both patches set to different values."""
     found: list[str] = []
     for key in one.keys() & other.keys():
         mine, theirs = one[key], other[key]

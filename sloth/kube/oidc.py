@@ -26,7 +26,7 @@ _MOST = 1 << 20  # bytes of an answer
 
 @dataclass(frozen=True, slots=True)
 class Tokens:
-    """What a provider gave. `refresh` is the one to use next time."""
+    """The tokens that the provider returned. `refresh` is the refresh token for the next renewal."""
 
     identity: Secret
     refresh: Secret
@@ -87,7 +87,7 @@ def _context(oidc: Oidc) -> ssl.SSLContext | None:
 
 
 def _reason(body: bytes) -> str:
-    """The error of RFC 6749, 5.2: its two fields have no tokens in them."""
+    """Return the error code and description of an OAuth error response (RFC 6749, 5.2). These two fields contain no tokens."""
     try:
         found = json.loads(body)
         return f"{found['error']} {found.get('error_description', '')}".strip()
@@ -105,5 +105,5 @@ def _failed(oidc: Oidc, why: str) -> CredentialsError:
 
 
 def no_refresh_token(oidc: Oidc) -> CredentialsError:
-    """For a token that is over and cannot be renewed."""
+    """Build the error for an expired identity token that cannot be renewed."""
     return _failed(oidc, "the identity token is over, and the kubeconfig has no refresh-token")

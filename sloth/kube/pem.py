@@ -1,4 +1,4 @@
-"""Certificates and keys in PEM as Go reads them: text around the blocks is nothing, and one file may hold both."""
+"""Reads PEM certificates and keys as Go does: text around the blocks is ignored, and one file may hold both."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def each_certificate(text: bytes) -> list[bytes]:
 
 
 def certificates(text: bytes) -> bytes:
-    """The same as one text; empty if there are none."""
+    """Return all certificates in `text` as one PEM text, which is empty if there are none."""
     return b"".join(each_certificate(text))
 
 
@@ -31,7 +31,7 @@ def locked(key: str) -> bool:
 
 
 def unfit(chain: bytes, now: float | None = None) -> str:
-    """Why nobody accepts the first certificate today: it `ran out on …`, or is not valid yet. Empty if that is not why."""
+    """Describe why the chain's first certificate is invalid now (expired or not yet valid). Otherwise return ""."""
     from cryptography import x509  # slow to import
 
     at = datetime.fromtimestamp(time.time() if now is None else now, UTC)

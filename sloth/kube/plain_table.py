@@ -9,7 +9,7 @@ NARROWEST = 3
 
 
 def cell(value: object) -> str:
-    """One line, without what a terminal would act on: names come from whoever may create objects."""
+    """Format a value as one line without control characters, because anyone who may create objects controls their names."""
     text = "<none>" if value is None else str(value)
     if text.isprintable():
         return text

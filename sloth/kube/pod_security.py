@@ -50,7 +50,7 @@ _BASELINE = {
 def refused_workloads(
     client: Client, exempt: Collection[str], *, default: str = "restricted", nodes: Collection[str] = ()
 ) -> dict[str, list[str]]:
-    """`KIND NAMESPACE/NAME` -> the fields at fault. `default` is the level of namespaces that have none of their own.
+    """Map each rejected workload (`KIND NAMESPACE/NAME`) to its violating fields. `default`: level of unlabelled namespaces.
 
     With `nodes`, only workloads of which a drain of these nodes would evict a pod.
     """
@@ -101,20 +101,20 @@ def _find_evicted(items: Mapping[str, Map], nodes: Collection[str]) -> set[str]:
 
 
 def _makes_pods(item: Map) -> bool:
-    """Neither ended, nor made by a workload that is listed itself."""
+    """Return whether the object has not finished and is not owned by a workload that is checked itself."""
     status = part(item, "status")
     ended = status.get("phase") in ("Succeeded", "Failed") or "completionTime" in status
     return not ended and not any(owner.get("kind") in _KINDS for owner in parts(item["metadata"], "ownerReferences"))
 
 
 def pod_of(item: Map) -> Map:
-    """The template of a workload; a pod itself."""
+    """Return a workload's pod template, or the object itself if it is a pod."""
     spec = part(part(part(item, "spec"), "jobTemplate"), "spec") or part(item, "spec")
     return part(spec, "template") or item
 
 
 def violations(pod: Map, version: str) -> list[str]:
-    """Names of the fields that a pod or its template must set otherwise, under the standard of that Kubernetes version."""
+    """Return the fields of a pod or template that violate the standard as of the given Kubernetes version."""
     spec = part(pod, "spec")
     found = list(_of_pod(spec, part(part(pod, "metadata"), "annotations"), version))
     for container in (*parts(spec, "initContainers"), *parts(spec, "containers"), *parts(spec, "ephemeralContainers")):
@@ -123,7 +123,7 @@ def violations(pod: Map, version: str) -> list[str]:
 
 
 def list_host_access(pod: Map) -> set[str]:
-    """Name the settings with which a pod or its template reaches beyond its containers, into its node."""
+    """List the settings that give a pod or template access to its node."""
     spec = part(pod, "spec")
     found = {name for name in ("hostNetwork", "hostPID", "hostIPC") if spec.get(name)}
     found |= {f"hostPath {part(volume, 'hostPath').get('path')}" for volume in parts(spec, "volumes") if "hostPath" in volume}
@@ -150,7 +150,7 @@ def _of_pod(spec: Map, annotations: Map, version: str) -> Iterator[str]:
 
 
 def _of_context(context: Map, spec: Map) -> list[str]:
-    """What neither a pod nor a container may set."""
+    """List the forbidden settings in the security context of a pod or a container."""
     linux = part(context, "seLinuxOptions")
     has_host_users = spec.get("hostUsers") is not False
     faults = {

@@ -1,4 +1,4 @@
-"""Clients kept for those who ask again: one for each cluster and credentials, shared by all threads.
+"""Pools clients for reuse: one for each combination of cluster and credentials, shared by all threads.
 
 A client leaves the pool when nobody used it for a while, when it is old (what it knows of kinds and TLS is then read again), when
 the pool is full, and when its requests keep failing; it is closed when the last of those who have it gives it back.
@@ -26,7 +26,7 @@ _WIDE = 8  # prefetches side by side
 
 
 class FailureCounter:
-    """Observes one client: failures in a row that another connection might not have."""
+    """An observer that counts one client's consecutive failures that a new connection might avoid."""
 
     def __init__(self) -> None:
         self.failures = 0
@@ -67,7 +67,7 @@ class Counts:
 
 
 class Clients:
-    """The pool. `settings` and `observers` go to every client; reads that are under way are shared (`sharing`)."""
+    """A pool of clients. `settings` and `observers` are passed to every client, and identical concurrent reads are shared."""
 
     def __init__(
         self,
@@ -89,7 +89,7 @@ class Clients:
 
     @contextmanager
     def use(self, connection: Connection) -> Iterator[Client]:
-        """The client of this connection; others may have it too. Do not close it. Raises KubernetesError, CredentialsError."""
+        """Yield the connection's shared client, which the caller must not close. Raises KubernetesError, CredentialsError."""
         kept = self._take(connection)
         try:
             yield kept.client
@@ -102,7 +102,7 @@ class Clients:
                 kept.client.close()
 
     def prefetch(self, connections: Iterable[Connection]) -> dict[str, SlothError]:
-        """Connect to these side by side and learn their kinds. Failures by cluster and credentials (`Connection.key`)."""
+        """Connect concurrently and discover each cluster's kinds. Return the failures, keyed by `Connection.key`."""
 
         def fetch(connection: Connection) -> tuple[str, SlothError | None]:
             try:
@@ -116,11 +116,11 @@ class Clients:
             return {key: error for key, error in threads.map(fetch, connections) if error}
 
     def evict(self, connection: Connection) -> None:
-        """Forget this one, for instance because its credentials were changed."""
+        """Remove the connection's client from the pool, for instance because its credentials have changed."""
         self._close(self._out(connection.key(), "asked"))
 
     def sweep(self) -> None:
-        """Let go of what is too old, unused for too long, or failing. `use` does that for its own connection by itself."""
+        """Remove the clients that are too old, idle for too long, or failing. `use` does this for its own connection."""
         with self._lock:
             keys = list(self._kept)
         for key in keys:
@@ -129,7 +129,7 @@ class Clients:
                 self._close(self._out(key, why))
 
     def close(self) -> None:
-        """Forget all of them. The pool may be used again."""
+        """Remove all clients from the pool. The pool may be used again."""
         with self._lock:
             keys = list(self._kept)
         for key in keys:

@@ -1,4 +1,4 @@
-"""Which proxy leads to a server, as kubectl sees it (golang.org/x/net/http/httpproxy: `NO_PROXY` may have networks and ports)."""
+"""Selects the proxy for a server as kubectl does (golang.org/x/net/http/httpproxy: `NO_PROXY` may have networks and ports)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """Where it is, who we are to it, and for one that speaks TLS itself: what connects to it."""
+    """A proxy's address and authentication headers. For an HTTPS proxy, `dial` opens the TLS connection to the proxy."""
 
     address: tuple[str, int]
     headers: Mapping[str, str]
@@ -48,12 +48,12 @@ def proxy_of(connection: Connection) -> Proxy | None:
 
 
 def proxy_url(connection: Connection, env: Mapping[str, str] = os.environ) -> str:
-    """The one that the kubeconfig names, else that of the environment, unless it excepts this server; empty if there is none."""
+    """Return the kubeconfig's proxy URL, else the environment's unless it exempts this server. Empty if there is no proxy."""
     return "" if connection.route else connection.proxy or named(connection.server, env)
 
 
 def named(server: str, env: Mapping[str, str] = os.environ) -> str:
-    """The proxy that the environment names for this address. This machine itself is never asked through one."""
+    """Return the proxy that the environment sets for `server`, or "". Requests to this machine never use a proxy."""
     scheme = server.partition(":")[0]
     found = next((env[key] for name in (f"{scheme}_proxy", "all_proxy") for key in (name, name.upper()) if env.get(key)), "")
     if not found or bypasses_proxy(server, env):

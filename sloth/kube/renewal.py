@@ -1,4 +1,4 @@
-"""One renewal of an identity token: under the kubeconfig's lock, so that of several programs one asks and the others read.
+"""Renews an OIDC identity token under the kubeconfig's lock, so that one program asks the provider and others read the file.
 
 A provider may take back a refresh token with its first use (RFC 6749, 6): two programs that use the same one at once would lock
 their user out.
@@ -21,14 +21,14 @@ _EARLY = 10.0  # seconds before its end that a token counts as over, as client-g
 
 
 class Renewal:
-    """The identity token of one provider's entry, and how it is renewed. Not thread-safe: `Credentials` locks."""
+    """Holds and renews the identity token of one OIDC provider entry. Not thread-safe: `Credentials` holds the lock."""
 
     def __init__(self, oidc: Oidc, now: Callable[[], float]) -> None:
         self._oidc, self._now = oidc, now
         self._token, self._refresh = oidc.id_token, oidc.refresh_token
 
     def token(self, refused: Callable[[Secret], bool]) -> Secret:
-        """The token, renewed if it is over or `refused` knows it: from the file, or by the provider. Raises CredentialsError."""
+        """Return the token. If it is expired or `refused`, renew it from the file or the provider. Raises CredentialsError."""
         if self._token is None or self._over(self._token) or refused(self._token):
             self._token = self._renewed(self._token)
         return self._token

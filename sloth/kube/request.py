@@ -1,4 +1,4 @@
-"""A request to an API server, and what it is about: verb, kind, object.
+"""Defines a request to an API server, and derives the request's subject: verb, kind and object.
 
 Source: kubernetes.io, "Kubernetes API Concepts" (resource URIs) and "Authorization" (request verbs).
 """
@@ -25,7 +25,7 @@ _QUESTIONS = frozenset({
 
 
 class Request(msgspec.Struct, frozen=True):
-    """One HTTP request. `path` begins with a slash. `what`: what it does, where its path and method do not say it (`said`).
+    """One HTTP request. `path` begins with a slash. `what` describes the request where its path and method do not.
 
     `twice`: it may be sent again when its connection broke, though its method alone would not say so.
     """
@@ -58,12 +58,12 @@ class Request(msgspec.Struct, frozen=True):
         return self.what or (f"{subject.verb} {subject.kind} {place}".rstrip() if subject.kind else self.target)
 
     def with_headers(self, more: Mapping[str, str]) -> Self:
-        """The same with these headers too."""
+        """Return a copy of the request with additional headers."""
         return msgspec.structs.replace(self, headers={**self.headers, **more})
 
 
 class Subject(msgspec.Struct, frozen=True):
-    """`kind` as in RBAC rules (`deployments.apps`), empty for paths that are no objects; `name` is empty for collections."""
+    """What a request acts on. `kind` is as in RBAC (`deployments.apps`), empty for other paths; a collection has no `name`."""
 
     verb: str
     kind: str = ""
@@ -91,7 +91,7 @@ class _Body(msgspec.Struct):
 
 
 def subject_of(request: Request) -> Subject:
-    """Read method, path and query; of the body only, for an object that is made, its name."""
+    """Derive a request's subject from its method, path and query. The body is read only for the name of a created object."""
     parts = [unquote(part) for part in request.path.strip("/").split("/")]
     group, rest = _inside(parts)
     changing = request.method not in ("GET", "HEAD")
@@ -116,12 +116,12 @@ def subject_of(request: Request) -> Subject:
 
 
 def is_dry(request: Request) -> bool:
-    """Whether the server is told to keep nothing: in the query, or of a deletion in its options."""
+    """Return whether the request is a dry run, according to its query or, for a deletion, the options in its body."""
     return any(key == "dryRun" for key, _ in request.query) or (request.method == "DELETE" and bool(_body(request).dryRun))
 
 
 def _inside(parts: list[str]) -> tuple[str, list[str]]:
-    """The API group, and what follows the version."""
+    """Return the API group of a path, and the path segments after the version."""
     if parts[0] == "api" and len(parts) > 2:
         return "", parts[2:]
     if parts[0] == "apis" and len(parts) > 3:

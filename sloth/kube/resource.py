@@ -1,4 +1,4 @@
-"""A kind as the API serves it: where its objects live and what it is called."""
+"""Defines a kind as the API serves it, with its names and the paths of its objects."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ class Resource(msgspec.Struct, frozen=True):
 
     @property
     def api_version(self) -> str:
-        """As in manifests: `v1`, `apps/v1`."""
+        """The API version as written in manifests: `v1`, `apps/v1`."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
     def full_name(self) -> str:
-        """As in RBAC rules and kubectl: `pods`, `deployments.apps`."""
+        """The name as written in RBAC rules and kubectl: `pods`, `deployments.apps`."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     def path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
-        """The URL path of an object, or of the collection without a name. Namespace `*` or none: the whole cluster's."""
+        """Return the URL path of an object, or of the collection without `name`. A `*` or empty namespace means all."""
         parts = ["/apis", self.group, self.version] if self.group else ["/api", self.version]
         if self.namespaced and namespace and namespace != EVERYWHERE:
             parts += ["namespaces", quote(namespace, safe="")]
@@ -64,7 +64,7 @@ def key_of(item: Object) -> str:
 
 
 def title_of(item: Object) -> str:
-    """Return `Secret shop/db`; of a name that the server has yet to generate, the beginning. Releases store these titles."""
+    """Return a title such as `Secret shop/db`, using `generateName` if there is no name yet. Releases store these titles."""
     meta = item["metadata"]
     name = meta.get("name") or meta.get("generateName", "")
     namespace = meta.get("namespace")
@@ -91,5 +91,5 @@ def _called(each: Resource, word: str) -> bool:
 
 
 def preferred(listed: Iterable[Resource]) -> list[Resource]:
-    """One version of each kind: the first."""
+    """Return only the first listed (preferred) version of each kind."""
     return list({(each.group, each.plural): each for each in reversed(list(listed))}.values())[::-1]

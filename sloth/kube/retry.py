@@ -29,7 +29,7 @@ _ABOUT_OBJECT = re.compile(rb"is forbidden: (?![Uu]ser )|denied the request|fail
 
 
 class Policy(msgspec.Struct, frozen=True):
-    """How often and how long. Delays are seconds; `draw` gives a number from 0 up to its argument."""
+    """How often and after what delays a request is retried. Delays are in seconds; `draw(x)` returns a number from 0 to x."""
 
     attempts: int = 5
     first: float = 0.2
@@ -45,7 +45,7 @@ class Policy(msgspec.Struct, frozen=True):
         return asked if asked is not None else self.backoff(tried)
 
     def backoff(self, tried: int) -> float:
-        """A random time up to the bound of this attempt (1 is the first)."""
+        """Return a random delay up to the exponential bound for attempt number `tried`, counted from 1."""
         return self.draw(min(self.longest, self.first * 2 ** min(tried - 1, 30)))
 
 
@@ -54,7 +54,7 @@ _PAUSES = Policy(longest=2.0)
 
 
 class Patience:
-    """Repeats the requests of a `patiently` block through an outage of the API server, in addition to the client's policy."""
+    """Retries the requests of a block throughout an outage of the API server, in addition to the client's retry policy."""
 
     def __init__(self, say: Callable[[str], None], seconds: float, repeats_writes: bool) -> None:
         self._say, self._seconds, self._repeats_writes = say, seconds, repeats_writes
@@ -132,12 +132,12 @@ def repeating_reads() -> AbstractContextManager[None]:
 
 
 def impatiently() -> AbstractContextManager[None]:
-    """Suspend `patiently` for requests that may be refused, or are not worth a wait."""
+    """Suspend the retries during outages, for requests that may be refused or are not worth a wait."""
     return patiently(lambda _: None, seconds=0)
 
 
 def count_outage_seconds() -> float:
-    """Return the time that the present `patiently` block has lost. Controllers stand still too, so limits leave it out."""
+    """Return the seconds that the current block has lost to outages. Controllers stall too, so timeouts exclude this time."""
     patience = PATIENCE.get()
     return patience.lost_seconds if patience else 0
 
@@ -149,6 +149,6 @@ def _may_repeat(request: Request, result: Answer | Broken) -> bool:
 
 
 def _retry_after(result: Answer | Broken) -> float | None:
-    """Seconds; a date, which API servers do not send, counts as nothing said. At most a minute."""
+    """Return the Retry-After header in seconds, at most 60. A date, which API servers do not send, is ignored."""
     text = "" if isinstance(result, Broken) else result.headers.get("retry-after", "")
     return min(float(text), 60.0) if text.isascii() and text.isdigit() else None

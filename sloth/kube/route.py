@@ -1,4 +1,4 @@
-"""Another way to the API server than this machine's own network, such as through SSH."""
+"""Defines routes that reach the API server other than through this machine's own network, such as through SSH."""
 
 from __future__ import annotations
 
@@ -10,24 +10,24 @@ from typing import Protocol
 
 
 class Route(Protocol):
-    """Gives connected sockets. Any thread may ask, several at once. TLS is spoken over them with the API server itself."""
+    """Provides connected sockets, over which TLS runs directly to the API server. Several threads may dial at once."""
 
     @property
     def server_name(self) -> str:
         """The name that the API server's certificate must have, where the connection itself names none."""
 
     def dial(self, seconds: float) -> socket.socket:
-        """A blocking stream socket, of whatever family; the caller closes it. `seconds`: patience for one attempt.
+        """Return a blocking stream socket of any family, which the caller closes. `seconds` is the timeout of one attempt.
 
         Raises SlothError (no way there: asking again at once is no use), OSError (failed: may be tried again).
         """
 
     def failed(self, why: str) -> None:
-        """Told that TLS could not be begun on a socket it gave: something in between accepted it and led nowhere."""
+        """Handle a TLS failure on one of the route's sockets: an intermediary accepted the connection but led nowhere."""
 
 
 def no_tls(route: Route | None, error: BaseException | None) -> None:
-    """Tell the route why there is no TLS, unless somebody is there who is not who it should be."""
+    """Report a failed TLS handshake to the route, unless the failure is a certificate verification error."""
     if route and error and not isinstance(error, ssl.SSLCertVerificationError):
         route.failed(str(error) or type(error).__name__)
 
@@ -39,7 +39,7 @@ def shut(sock: socket.socket) -> None:
 
 
 async def dialled(route: Route, seconds: float) -> socket.socket:
-    """The socket, for an event loop: the route is asked in a thread. Raises what the route raises."""
+    """Dial the route in a thread, so that the event loop is not blocked, and return the socket. Raises the route's errors."""
     import asyncio
 
     dial = _Dial(route)
@@ -51,7 +51,7 @@ async def dialled(route: Route, seconds: float) -> socket.socket:
 
 
 class _Dial:
-    """The work of a thread that cannot be stopped: if nobody waits for its socket any more when it comes, it is closed."""
+    """A dial in a thread that cannot be interrupted. If the caller has given up, the socket is closed when it arrives."""
 
     def __init__(self, route: Route) -> None:
         self._route = route

@@ -1,4 +1,4 @@
-"""httpx2 over a `Route`, for the async client: a transport whose connections come from the route, ordinary in all else.
+"""Provides an httpx2 transport for the async client that gets its connections from a `Route`.
 
 httpx2 takes no network backend, httpcore2 below it does; so the pool of a finished transport is given another backend.
 """
@@ -21,7 +21,7 @@ CONNECT = 10.0  # seconds, where the caller says none
 
 
 class RouteStream(AnyIOStream):
-    """Tells the route when there is nobody behind it."""
+    """A network stream that reports a failed TLS handshake to its route."""
 
     def __init__(self, stream: anyio.abc.ByteStream, route: Route) -> None:
         super().__init__(stream)
@@ -39,7 +39,7 @@ class RouteStream(AnyIOStream):
 
 
 class RouteBackend(httpcore2.AnyIOBackend):
-    """Asks the route where others ask the system."""
+    """A network backend that gets its sockets from the route instead of from the operating system."""
 
     def __init__(self, route: Route) -> None:
         self._route = route
@@ -64,7 +64,7 @@ class RouteBackend(httpcore2.AnyIOBackend):
 
 
 def async_transport(route: Route, settings: dict[str, Any]) -> httpx2.AsyncHTTPTransport:
-    """A transport with these settings (those of httpx2.AsyncClient that are a transport's)."""
+    """Create a transport over `route`, using those `settings` of httpx2.AsyncClient that apply to a transport."""
     made = httpx2.AsyncHTTPTransport(**{key: settings[key] for key in ("verify", "limits", "http2") if key in settings})
     made._pool._network_backend = RouteBackend(route)
     return made

@@ -28,7 +28,7 @@ def as_stored(item: Object) -> Object:
 
 
 def as_written(stored: Object, manifest: Object) -> Object:
-    """Undo `as_stored`: give an object the `data` and `stringData` of its manifest."""
+    """Give a stored Secret the `data` and `stringData` of its manifest again."""
     if not list_plain_fields(manifest):
         return stored
     rest = {key: value for key, value in stored.items() if key != "data"}

@@ -10,7 +10,7 @@ _WARNING = re.compile(r'(?:^|,)\s*299 \S+ "((?:[^"\\]|\\.)*)"')
 
 
 def parse_warnings(header: str) -> list[str]:
-    """The texts of the header, whose values are joined by commas."""
+    """Return the warning texts in a `Warning` header, whose values are joined by commas."""
     if not header:
         return []
     from sloth.model.redaction import redact  # slow to import
@@ -20,7 +20,7 @@ def parse_warnings(header: str) -> list[str]:
 
 
 def _as_utf8(text: str) -> str:
-    """The server sends UTF-8, and http.client decodes headers as Latin-1."""
+    """Decode a header value again as UTF-8. The server sends UTF-8, but http.client decodes headers as Latin-1."""
     try:
         return text.encode("latin-1").decode()
     except UnicodeError:

@@ -31,7 +31,7 @@ def _known() -> dict[str, Any]:
 
 @cache
 def served() -> tuple[Resource, ...]:
-    """What every server has: the kinds that the client knows by heart, then the others."""
+    """Return the resources that every server has: first the client's built-in list, then the others."""
     known = {(each.group, each.version, each.plural) for each in BUILTIN}
     others = [
         Resource(group, version, plural, kind, inside, kind.lower())
@@ -43,18 +43,18 @@ def served() -> tuple[Resource, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """What is said of one value. Without anything said a map is merged and a list is replaced."""
+    """The merge rules for one value. By default, a map is merged and a list is replaced."""
 
     schema: Mapping[str, Any] = field(default_factory=dict)
 
     def field(self, name: str) -> Shape:
-        """Of a field of it."""
+        """Return the merge rules for the field `name`."""
         fields = self.schema.get("properties") or {}
         return _shape(fields.get(name) or self.schema.get("additionalProperties"))
 
     @property
     def item(self) -> Shape:
-        """Of the items of a list."""
+        """The merge rules for the items of a list."""
         return _shape(self.schema.get("items"))
 
     @property
@@ -69,7 +69,7 @@ class Shape:
 
     @property
     def keys(self) -> tuple[str, ...]:
-        """By which server-side apply tells the items of a list apart; none: it is one value."""
+        """The keys by which server-side apply identifies the items of a list. Without keys, the list is one value."""
         return tuple(self.schema.get("x-kubernetes-list-map-keys") or ()) if self.is_map else ()
 
     @property
@@ -79,7 +79,7 @@ class Shape:
 
     @property
     def merge_key(self) -> str:
-        """By which a strategic merge patch tells them apart; it knows one key only."""
+        """The key by which a strategic merge patch identifies the items of a list. Such a patch supports only one key."""
         return str(self.schema.get("x-kubernetes-patch-merge-key") or "") if self.merged else ""
 
     @property
@@ -93,13 +93,13 @@ class Shape:
         return bool(self.schema.get("x-kubernetes-patch-strategy") == "replace")
 
     def key(self, item: Any) -> str:
-        """What tells an item of the list from others, as `managedFields` write it: `k:{"name":"app"}`."""
+        """Return the identifier of a list item as `managedFields` writes it: `k:{"name":"app"}`."""
         keys = {key: item.get(key, _DEFAULTS.get(key)) for key in sorted(self.keys)} if isinstance(item, dict) else {}
         return "k:" + json.dumps(keys, separators=(",", ":"))
 
 
 def _shape(schema: Any) -> Shape:
-    """A type that has a name is looked up."""
+    """Return the merge rules for a schema, and resolve its reference to a named type."""
     if not isinstance(schema, Mapping):
         return Shape()
     name = schema.get("$ref")
@@ -107,13 +107,13 @@ def _shape(schema: Any) -> Shape:
 
 
 def builtin(api_version: str, kind: str) -> Shape:
-    """Of a kind that comes with Kubernetes."""
+    """Return the merge rules for a built-in kind."""
     return _shape(
         {"$ref": _known()["kinds"].get(f"{api_version}/{kind}")} if f"{api_version}/{kind}" in _known()["kinds"] else {}
     )
 
 
 def custom(schema: Mapping[str, Any]) -> Shape:
-    """Of a custom kind, from the `openAPIV3Schema` of its version; its metadata is that of all objects."""
+    """Return the merge rules for a custom kind from its `openAPIV3Schema`. The metadata follows the standard rules."""
     fields = {**(schema.get("properties") or {}), "metadata": {"$ref": _META}}
     return Shape({**schema, "properties": fields})

@@ -14,12 +14,12 @@ _PATIENCE = 3.0  # seconds for one address
 
 
 def render_extension(hosts: Sequence[str]) -> dict[str, Any]:
-    """Return the field for a kubeconfig's cluster, whose `server` is one of these hosts."""
+    """Return the `extensions` field that lists `hosts` in a kubeconfig's cluster, whose `server` is one of these hosts."""
     return {"extensions": [{"name": _EXTENSION, "extension": {"hosts": list(hosts)}}]}
 
 
 def find_route(server: str, cluster: Mapping[str, Any]) -> AnyServer | None:
-    """Return None if the cluster lists no hosts, if `--server` names another host, or if a proxy must be used."""
+    """Return a route over the hosts that the cluster lists. None if it lists none, `server` is not listed, or a proxy is set."""
     entries = [each for each in cluster.get("extensions") or () if isinstance(each, dict) and each.get("name") == _EXTENSION]
     extension = entries[0].get("extension") if entries else None
     hosts = extension.get("hosts") if isinstance(extension, dict) else None

@@ -1,4 +1,4 @@
-"""What an informer knows: objects by key, indexes over them, and subscribers that cannot hold it up."""
+"""Holds an informer's objects by key, their indexes, and subscriber queues that never block the informer."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Store:
         self._indexes: dict[str, dict[str, set[str]]] = {name: {} for name in self._indexers}
 
     def apply(self, event: Event) -> None:
-        """Take one change in."""
+        """Apply one watch event to the store and its indexes."""
         key = key_of(event.object)
         with self._lock:
             old = self._objects.pop(key, None)
@@ -59,7 +59,7 @@ class Store:
             return list(self._objects.values())
 
     def by(self, index: str, value: str) -> list[Object]:
-        """The objects that this index has under this value. Raises KeyError for an index that was not asked for."""
+        """Return the objects that `index` lists under `value`. Raises KeyError if the index was not configured."""
         with self._lock:
             return [self._objects[key] for key in sorted(self._indexes[index].get(value, ()))]
 
@@ -89,7 +89,7 @@ class Subscription:
         self.merged = 0
 
     def put(self, event: Event) -> None:
-        """Take a change; never waits."""
+        """Queue a change without blocking."""
         key = key_of(event.object)
         with self._ready:
             before = self._waiting.pop(key, None)
@@ -107,13 +107,13 @@ class Subscription:
                 self._ready.notify()
 
     def close(self) -> None:
-        """Let the reader come to an end after what is waiting."""
+        """Close the queue. The reader still receives the queued changes."""
         with self._ready:
             self._closed = True
             self._ready.notify_all()
 
     def take(self, timeout: float | None = None) -> Event | None:
-        """The next change; None if the subscription was closed, lags (`behind` says so) or the time is over. For one thread."""
+        """Return the next change, or None if the queue is closed, overflowed (see `behind`) or timed out. For one thread."""
         end = None if timeout is None else time.monotonic() + timeout
         with self._ready:
             while not self._has_events():
@@ -131,24 +131,24 @@ class Subscription:
         return bool(self._waiting) or self._closed or self._lagging
 
     def over(self) -> bool:
-        """Whether nothing comes for now that `take` could give: it was closed, or lags."""
+        """Return whether `take` has nothing to wait for, because the queue is closed and empty, or has overflowed."""
         with self._ready:
             return self._lagging or (self._closed and not self._waiting)
 
     def behind(self) -> bool:
-        """Whether changes were thrown away since this was asked last: read the store, then go on."""
+        """Return whether changes were dropped since the last call. If so, read the store again and then continue."""
         with self._ready:
             lagging, self._lagging = self._lagging, False
             return lagging
 
     def __iter__(self) -> Iterator[Event]:
-        """Changes until it is closed, or lags: ask `behind` then."""
+        """Yield changes until the queue is closed or overflows. Call `behind` to detect an overflow."""
         while (event := self.take()) is not None:
             yield event
 
 
 def _merged(before: Event | None, event: Event) -> Event | None:
-    """Two changes of one object as one. Something made and deleted before it was seen is nothing."""
+    """Merge two events of one object. Return None if the object was created and deleted before the reader saw it."""
     if before is None:
         return event
     if before.type == "ADDED":
@@ -159,7 +159,7 @@ def _merged(before: Event | None, event: Event) -> Event | None:
 
 
 def ended(kind: str | Resource, error: BaseException) -> SlothError:
-    """Why an informer ended. Never a store that silently stands still: an indexer that fails on an object ends it, too."""
+    """Return the error that ended an informer. A failing indexer also ends it, so that the store never goes stale silently."""
     if isinstance(error, SlothError):
         return error
     return InternalError(
@@ -171,7 +171,7 @@ def ended(kind: str | Resource, error: BaseException) -> SlothError:
 
 
 def not_synced(kind: object, seconds: float) -> ConnectError:
-    """The first list did not arrive in time."""
+    """Build the error for an informer whose first list did not arrive in time."""
     return ConnectError(
         "kube/not-synced", f"timed out after {seconds:g} s: the list of {kind} has not arrived", hint="sloth status"
     )

@@ -142,7 +142,7 @@ def _holds_maps(items: Sequence[Any], path: str) -> bool:
 
 
 def _identify(items: Sequence[Any], key: str, path: str) -> list[Any]:
-    """Return what tells the items apart: their merge keys, or the values themselves."""
+    """Return the values that identify the items: their merge keys, or the items themselves if there is no key."""
     if not key:
         if any(isinstance(each, dict) for each in items):
             raise PatchError(path, "this list has no merge key")
@@ -207,7 +207,7 @@ def _merge_in_order(old: list[Any] | None, patch: list[Any] | None, order: list[
 
 
 def _arrange(items: list[Any], keys: list[Any], wanted: list[Any], before: list[Any]) -> list[Any]:
-    """Put the items that the patch names in its order; each other item stays before those that it was before.
+    """Sort the items that the patch names into the patch's order. Other items stay before the items that they preceded.
 
     So a new item comes first, unless the patch names an existing one before it.
     """

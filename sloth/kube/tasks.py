@@ -1,4 +1,4 @@
-"""Waiting and working side by side, for asyncio. `threads` has the same functions for the sync client."""
+"""Provides helpers to wait and to run work concurrently with asyncio. `threads` has the same functions for the sync client."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ WIDE = 16  # at once
 
 
 async def sleep(seconds: float, stop: asyncio.Event | None = None) -> None:
-    """Wait so long, or until `stop` is set."""
+    """Wait for `seconds`, or until `stop` is set."""
     if stop is None:
         await asyncio.sleep(seconds)
         return
@@ -42,12 +42,12 @@ async def alarm(ring: Callable[[], None], stop: asyncio.Event | None, seconds: f
 
 
 async def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T:
-    """Work that may wait for a disk or a program, in a thread."""
+    """Run `work` in a thread, because it may block on a disk or a subprocess."""
     return await asyncio.to_thread(work, *words, **settings)
 
 
 async def together(works: Sequence[Callable[[], Awaitable[T]]]) -> list[T]:
-    """What each gives, in their order. Raises the first failure."""
+    """Run the functions concurrently, and return their results in order. Raises the first error."""
     turn = asyncio.Semaphore(WIDE)
 
     async def one(work: Callable[[], Awaitable[T]]) -> T:
@@ -58,7 +58,7 @@ async def together(works: Sequence[Callable[[], Awaitable[T]]]) -> list[T]:
 
 
 async def outcomes(works: Sequence[Callable[[], Awaitable[T]]], kind: type[E]) -> list[T | E]:
-    """The same, with a failure of that kind in place of a result."""
+    """Run the functions concurrently, and return their results in order. An error of type `kind` is returned as a result."""
 
     async def one(work: Callable[[], Awaitable[T]]) -> T | E:
         try:

@@ -1,4 +1,4 @@
-"""Waiting and working side by side, in threads. `tasks` has the same functions for asyncio."""
+"""Provides helpers to wait and to run work concurrently in threads. `tasks` has the same functions for asyncio."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ STOP: ContextVar[threading.Event] = ContextVar("stop")  # set by a thread that m
 
 
 class Stopped(BaseException):
-    """`STOP` ended a pause, as cancelling a task does."""
+    """Raised when the `STOP` event interrupts a sleep. It corresponds to the cancellation of an asyncio task."""
 
 
 def sleep(seconds: float, stop: threading.Event | None = None) -> None:
-    """Wait so long, or until `stop` is set."""
+    """Wait for `seconds`, or until `stop` is set."""
     if stop is not None:
         stop.wait(seconds)
     elif (own := STOP.get(None)) is None:
@@ -52,12 +52,12 @@ def alarm(ring: Callable[[], None], stop: threading.Event | None, seconds: float
 
 
 def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T:
-    """Work that may wait for a disk or a program: right here."""
+    """Run `work`, which may block on a disk or a subprocess, directly in the current thread."""
     return work(*words, **settings)
 
 
 def together(works: Sequence[Callable[[], T]]) -> list[T]:
-    """What each gives, in their order. Like tasks, they inherit the context. Raises the first failure."""
+    """Run the functions in threads that inherit the context, and return their results in order. Raises the first error."""
     if len(works) < 2:
         return [work() for work in works]
     from concurrent.futures import ThreadPoolExecutor
@@ -67,7 +67,7 @@ def together(works: Sequence[Callable[[], T]]) -> list[T]:
 
 
 def outcomes(works: Sequence[Callable[[], T]], kind: type[E]) -> list[T | E]:
-    """The same, with a failure of that kind in place of a result."""
+    """Run the functions concurrently, and return their results in order. An error of type `kind` is returned as a result."""
 
     def one(work: Callable[[], T]) -> T | E:
         try:

@@ -16,7 +16,7 @@ from sloth.model.secret import Secret
 
 
 def trusting(authorities: bytes) -> ssl.SSLContext:
-    """Trusts these, or the system's if there are none, as Go does. Raises ValueError if there is no certificate in the text.
+    """Create a context that trusts `authorities`, or else the system's CAs, as Go does. Raises ValueError for invalid PEM.
 
     Python 3.13 and later refuse authorities without key identifiers (VERIFY_X509_STRICT), such as those of EKS; Go never did.
     And for Go each certificate that is named is an authority, also one that another one signed; unreadable ones are passed over.
@@ -42,7 +42,7 @@ def _usable(certificate: str) -> bool:
 
 
 def context(connection: Connection, certificate: tuple[bytes, Secret] | None) -> ssl.SSLContext:
-    """Trusts the cluster's own authority, or the system's where it names none. `certificate`: other than the connection's own.
+    """Create a context that trusts the cluster's CA, or else the system's CAs. `certificate` overrides the connection's own.
 
     Raises KubernetesError, CredentialsError.
     """
@@ -71,7 +71,7 @@ def context(connection: Connection, certificate: tuple[bytes, Secret] | None) ->
 
 @contextmanager
 def _readable(text: bytes) -> Iterator[str]:
-    """A name under which OpenSSL can read this: memory where the system has that, else a file of ours alone, for a moment."""
+    """Yield a path from which OpenSSL can read `text`: an in-memory file if the system has one, else a private temporary file."""
     if hasattr(os, "memfd_create"):
         handle = os.memfd_create("client", os.MFD_CLOEXEC)
         try:

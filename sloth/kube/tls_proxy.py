@@ -1,4 +1,4 @@
-"""A plain socket to a proxy that speaks TLS itself: TLS with the API server is then spoken within that."""
+"""Provides a plain socket that leads to an HTTPS proxy, so that TLS to the API server can run inside the proxy's TLS."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _SIZE = 64 * 1024
 
 
 def dial(address: tuple[str, int], seconds: float) -> socket.socket:
-    """One end of a pair of sockets, whose other end a thread carries to the proxy. Raises OSError."""
+    """Return one end of a socket pair, whose other end a thread relays to the proxy over TLS. Raises OSError."""
     near, far = socket.socketpair()
     ready: Future[None] = Future()
     threading.Thread(target=lambda: asyncio.run(_carry(far, address, ready)), name="kube proxy", daemon=True).start()

@@ -1,4 +1,4 @@
-"""Watching without I/O: what to ask next, what the bytes mean, and what a gap makes of it.
+"""Implements a watch as a state machine without I/O: it chooses the next request, parses the stream, and recovers from gaps.
 
 List, then watch from the list's version with bookmarks; a closed or broken stream is resumed from the last version seen; a
 version that the server has forgotten (410, on a watch within an answer of 200) makes a new list, whose difference from what was
@@ -37,17 +37,17 @@ class _Frame(msgspec.Struct):
 
 
 class Relist(msgspec.Struct, frozen=True):
-    """List everything, and tell `listed`."""
+    """Tells the caller to list all objects and to pass the list to the watch."""
 
 
 class Follow(msgspec.Struct, frozen=True):
-    """Open this stream, and `feed` what comes; then `ended`, whatever ended it."""
+    """Tells the caller to open `request`, pass the bytes to `Watch.feed`, and report the end of the stream, however it ends."""
 
     request: Request
 
 
 class Watch:
-    """The state of one watch. `plan` says what to do; `listed`, `feed`, `ended` and `failed` take what came of it."""
+    """The state of one watch. `plan` returns the next step, and the other methods receive that step's results."""
 
     def __init__(self, resource: Resource, namespace: str, select: Select = EVERY, policy: Policy = DEFAULT) -> None:
         self.resource, self.namespace, self.select, self._policy = resource, namespace, select, policy
@@ -61,7 +61,7 @@ class Watch:
         self.synced = False
 
     def plan(self) -> Relist | Follow | Pause:
-        """The next thing to do. After a failure that is a pause first."""
+        """Return the next step. After a failure, the next step is a pause."""
         if not self._waited:
             self._waited = True
             return Pause(self._policy.backoff(self._failures))
@@ -81,7 +81,7 @@ class Watch:
         return Follow(Request("GET", path, tuple(query), {"Accept": JSON}, what=self.resource.words("watch", self.namespace)))
 
     def listed(self, items: Iterable[Object], version: str) -> list[Event]:
-        """The whole list, as of `version`: what differs from what was known."""
+        """Replace the known objects with a full list as of `version`, and return the differences as events."""
         before, self.known = self.known, {key_of(item): item for item in items}
         self.version, self.synced, self._pieces = version, True, []
         events = []
@@ -97,7 +97,7 @@ class Watch:
         return [*(Event("DELETED", item) for item in before.values()), *events]
 
     def feed(self, data: bytes) -> list[Event]:
-        """Bytes of the stream, in any pieces. Raises ApiError (the server ends the watch) and ConnectError (no frame).
+        """Parse any chunk of the stream into events. Raises ApiError (the server ends the watch), ConnectError (bad frame).
 
         What was told before the frame that is wrong is given first; `check` raises then.
         """
@@ -132,7 +132,7 @@ class Watch:
                 events.append(event)
 
     def check(self) -> None:
-        """To be called when what `feed` gave has been passed on. Raises what ended the stream after that."""
+        """Raise the error that followed the events of the last `feed`, if any. Call this after those events were passed on."""
         wrong, self._wrong = self._wrong, None
         if wrong:
             raise wrong
@@ -176,13 +176,13 @@ class Watch:
         return Event("MODIFIED" if known or (frame.type == "MODIFIED" and not self.synced) else "ADDED", frame.object)
 
     def ended(self) -> None:
-        """The stream is over. An unfinished line is forgotten: the server sends that event again, after `version`."""
+        """Handle the end of the stream. An unfinished line is dropped: the server sends that event again after `version`."""
         if self._pieces or self._quiet:
             self._again()  # cut off, or closed before it said anything: not at once again
         self._pieces = []
 
     def failed(self, error: SlothError) -> None:
-        """A list or a stream failed. Raises it where going on is no use (not allowed, no such kind)."""
+        """Handle a failed list or stream. Raises `error` if retrying cannot help (forbidden, unknown kind)."""
         self._pieces = []
         if isinstance(error, ApiError):
             if error.status == 410 and (self.synced or not self.version):
@@ -209,7 +209,7 @@ class Deadline:
         self._shut: Callable[[], None] = lambda: None
 
     def opened(self, shut: Callable[[], None]) -> None:
-        """A stream is open now; `shut` ends it."""
+        """Register `shut`, the function that ends the newly opened stream."""
         self._shut = shut
         if self.ended.is_set():
             shut()

@@ -1,4 +1,4 @@
-"""Requests to an API server, its answers, and the JSON of both, whatever sends them."""
+"""Defines the responses of an API server and the JSON encoding of requests and responses, independent of the transport."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Broken(msgspec.Struct, frozen=True):
-    """There was no answer: what happened instead. `sent` is false if the server cannot have seen the request."""
+    """The reason why a request got no response. `sent` is false if the server cannot have seen the request."""
 
     why: str
     sent: bool = True
@@ -49,25 +49,25 @@ class Pause(msgspec.Struct, frozen=True):
 
 
 def fault(answer: Answer, request: Request) -> ApiError:
-    """The failure that an answer of 400 and above means."""
+    """Build the ApiError for a response with status 400 or above."""
     return fault_of(status_object(answer.body), answer.status, request.describe(), answer.body)
 
 
 def ok(answer: Answer, request: Request) -> Answer:
-    """The answer, if the server did what was asked. Raises ApiError."""
+    """Return the response if its status reports success. Raises ApiError otherwise."""
     if answer.status >= 400:
         raise fault(answer, request)
     return answer
 
 
 def document(answer: Answer, request: Request) -> Object:
-    """The object in an answer, if the server did what was asked. Raises ApiError, KubernetesError."""
+    """Return the object in a successful response. Raises ApiError, KubernetesError."""
     found: Object = loads(ok(answer, request).body)
     return found
 
 
 def loads(body: bytes | msgspec.Raw, decoder: msgspec.json.Decoder[Any] = _OBJECT) -> Any:
-    """One JSON object, or what the decoder makes of it. Raises KubernetesError for anything else."""
+    """Decode one JSON object, or the type of the given `decoder`. Raises KubernetesError for anything else."""
     if isinstance(body, bytes):  # a Raw is part of a body that was here before
         note_object_names(body)
     try:
@@ -82,5 +82,5 @@ def loads(body: bytes | msgspec.Raw, decoder: msgspec.json.Decoder[Any] = _OBJEC
 
 
 def dumps(value: object) -> bytes:
-    """JSON for the server."""
+    """Encode a value as JSON for the server."""
     return msgspec.json.encode(value)

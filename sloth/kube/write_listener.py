@@ -1,4 +1,4 @@
-"""Lets a caller hear of the objects that the code below it writes, with whichever client."""
+"""Notifies a caller of each object that the called code writes, whichever client that code uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From the recorded pools to those of the spec: what is new, changed, replaced and deleted. Pure functions."""
+"""Compares the recorded pools with the spec's pools to find the new, changed, replaced and deleted pools. Pure functions."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _FIXED = {
 
 @dataclass(frozen=True, kw_only=True)
 class PoolChanges:
-    """The next layout, and how it differs."""
+    """The next layout, and how it differs from the current layout."""
 
     layout: Layout
     new: tuple[str, ...]  # pools whose size the cloud must still offer
@@ -34,7 +34,7 @@ class PoolChanges:
 
 
 def change_pools(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None, to_replace: Collection[str] = ()) -> PoolChanges:
-    """Raises ConfigError for a change that needs `--replace`, and UsageError."""
+    """Compute the next layout from the spec. Raises ConfigError for a change that needs `--replace`, and UsageError."""
     service, cloud = plugins_of(spec)
     _refuse_unknown(spec, to_replace)
     there = {pool.name: pool for pool in seen.pools} if seen else {}
@@ -84,7 +84,7 @@ def change_pools(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None, to
 
 
 def _with_room(pool: NodePool, old_nodes: Sequence[tuple[str, int]]) -> NodePool:
-    """Until the drain is over, a pool that scales has as many nodes as the one that it replaces: evicted pods cannot wait."""
+    """Give an autoscaled pool as many nodes as the pool it replaces until the drain ends, as evicted pods cannot wait."""
     present = max((count for name, count in old_nodes if name == pool.pool), default=0)
     return replace(pool, count=max(pool.count, min(present, pool.most))) if pool.most else pool
 
@@ -123,7 +123,10 @@ def _needs_replace(pool: str, fields: list[str]) -> ConfigError:
 
 
 def _check_rotation(spec: ClusterSpec, pool: PoolSpec, fixed: list[str], *, agreed: bool) -> None:
-    """The inner pool cannot have a twin, so its pods must move to other pools."""
+    """Check that the cluster's built-in pool can get new nodes.
+
+    That pool cannot exist twice, so its pods must move to other pools.
+    """
     summary = f"pool {pool.name} is part of the cluster"
     if not fixed:
         hint = f"change size or location of pool {pool.name}, then run the same command again"

@@ -1,4 +1,4 @@
-"""Phases at the service: find the cluster, decide its pools, apply that, delete everything."""
+"""Defines the phases that call the managed service: find the cluster, decide its pools, apply them, and delete the cluster."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ Agree = Callable[[Sequence[str], AddonLosses], frozenset[str] | None]
 
 @dataclass(frozen=True)
 class FindCluster:
-    """One survey. Changes nothing."""
+    """A phase that queries the cloud once for the cluster. Changes nothing."""
 
     title: str = "Find the cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ConfigError or CredentialsError where the survey would look in another place than the cluster's."""
+        """Query the cloud. Raises ConfigError or CredentialsError if the region or the account is not the cluster's."""
         layout, (_, cloud) = layout_of(cluster.record), plugins_of(cluster.spec)
         if layout.region not in ("", region := region_of(cloud, cluster.spec)):
             own = any("location" in pool.options for pool in cluster.spec.pools)
@@ -62,12 +62,15 @@ class FindCluster:
 
 
 def current(cluster: Cluster) -> Layout:
-    """The recorded layout with the versions of the survey."""
+    """Return the recorded layout, updated with the versions that the cloud reports."""
     return with_seen(layout_of(cluster.record), cluster.seen.cluster, upgrading=bool(cluster.record.upgrade))
 
 
 def require_own(cluster: Cluster) -> None:
-    """Refuse a cluster that the record does not know, and never create a known one again. Raises StateError, MachinesError."""
+    """Refuse a cluster that the record does not know, or a recorded cluster that is gone.
+
+    A recorded cluster is never created again. Raises StateError or MachinesError.
+    """
     name, title = cluster.spec.name, plugins_of(cluster.spec)[0].title
     namesakes = [describe(item, title) for item in cluster.seen.namesakes]
     if namesakes or (cluster.seen.cluster and not cluster.record.managed):
@@ -88,7 +91,7 @@ def require_own(cluster: Cluster) -> None:
 
 @dataclass(frozen=True)
 class Decide:
-    """The next layout: checked with the cloud, confirmed, then saved."""
+    """A phase that computes the next layout, checks it with the cloud, gets it confirmed, and saves it."""
 
     make_seed: Callable[[], Secret]
     to_replace: Collection[str] = ()
@@ -97,7 +100,7 @@ class Decide:
     title: str = "Check sizes and versions"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ConfigError, UsageError and what `require_own` does."""
+        """Decide and save the layout. Raises ConfigError, UsageError, StateError or MachinesError."""
         require_own(cluster)
         spec, seen, layout = cluster.spec, cluster.seen, current(cluster)
         service, cloud = plugins_of(spec)
@@ -145,13 +148,13 @@ def _guard_protected(cluster: Cluster, pools: Collection[str]) -> Generator[Orde
 
 
 def _relies_on_network(spec: ClusterSpec) -> bool:
-    """Whether only rules that are not sloth's keep neighbours from the nodes."""
+    """Return whether only rules that sloth does not manage protect the nodes from other machines in the network."""
     service, cloud = plugins_of(spec)
     return not service.closes_nodes and bool(cloud.options(spec).get("existing"))
 
 
 def strange_pools(cluster: Cluster, layout: Layout) -> list[str]:
-    """Pools at the cloud that the record does not know."""
+    """Return the names of the cloud's pools that the record does not know."""
     known = {pool.name for pool in layout.pools}
     return [pool.name for pool in cluster.seen.cluster.pools if pool.name not in known] if cluster.seen.cluster else []
 
@@ -172,7 +175,7 @@ def _compare_versions(cluster: Cluster, runs: str) -> Generator[Order, Any, None
 
 
 def _offered(cluster: Cluster, layout: Layout, new: Sequence[str]) -> Generator[Order, Any, Layout]:
-    """The layout with an available size for each new pool. Raises ConfigError."""
+    """Return the layout with an available size for each new pool. Raises ConfigError."""
     spec, (service, cloud) = cluster.spec, plugins_of(cluster.spec)
     wanted = replace(catalogue_request(cloud, spec), images=())
     catalogue, versions = yield AtService(lambda at: at.offer(wanted))
@@ -195,7 +198,10 @@ def _offered(cluster: Cluster, layout: Layout, new: Sequence[str]) -> Generator[
 
 
 def _sized(spec: ClusterSpec, pool: NodePool, catalogue: Catalogue, refused: Collection[Choice]) -> NodePool:
-    """With the first size that all its locations have; a refused one only if no other is left. Raises ConfigError."""
+    """Return the pool with the first size that all its locations offer.
+
+    A size that the cloud refused earlier is chosen only if no other is left. Raises ConfigError.
+    """
     _, cloud = plugins_of(spec)
     request = PoolRequest.of(cloud, spec, spec.pool(pool.pool))
     sizes = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
@@ -211,7 +217,7 @@ def _sized(spec: ClusterSpec, pool: NodePool, catalogue: Catalogue, refused: Col
 
 @dataclass(frozen=True)
 class Build:
-    """Network, control plane and pools. Those that leave stay until they are drained."""
+    """A phase that applies the network, control plane and pools. Pools that are being removed stay until they are drained."""
 
     title: str = "Cluster and pools"
 
@@ -249,7 +255,7 @@ def _choice(pool: NodePool) -> Choice:
 
 
 def apply_layout(cluster: Cluster, layout: Layout, going: Collection[str] = ()) -> PhaseRun:
-    """One run of the engine, then the layout is saved. Only the pools `going` may be deleted. Raises MachinesError."""
+    """Run Pulumi once, then save the layout. Only the pools in `going` may be deleted. Raises MachinesError."""
     plan = plan_of(cluster.spec, layout, cluster.seen.cluster, cluster_id=id_of(cluster.record))
     changed = yield AtService(lambda service: service.apply(plan, going), changes=True)
     settled = replace(layout, pools=tuple(replace(pool, upgrading=False, image="") for pool in layout.pools))
@@ -260,13 +266,16 @@ def apply_layout(cluster: Cluster, layout: Layout, going: Collection[str] = ()) 
 
 @dataclass(frozen=True)
 class DeleteCluster:
-    """Pools, control plane, what they leak, the network; then a survey must find nothing."""
+    """A phase that deletes the pools, the control plane, their leftover resources and the network.
+
+    Afterwards the cloud must report no resources.
+    """
 
     keep: Collection[str] = ()  # ids of disks that their reclaim policy keeps
     title: str = "Delete the cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises an error that lists what is left."""
+        """Delete the cluster's resources. Raises MachinesError, which lists the resources that remain."""
         if cluster.record.managed:
             yield UpdateRecord(change=replace(layout_of(cluster.record), deleting=True).into)
         if left := (yield AtService(lambda service: service.destroy(self.keep))):

@@ -26,7 +26,7 @@ class EncryptDefaultClass:
     title: str = "Default StorageClass"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ApiError."""
+        """Make the encrypted copy the default StorageClass, if needed. Raises ApiError."""
         unencrypted = plugins_of(cluster.spec)[0].unencrypted_class
         if unencrypted and had_api(None, cluster):
             name, parameters = unencrypted
@@ -45,7 +45,10 @@ def find_original(name: str, client: Client) -> dict[str, Any] | None:
 
 
 def replace_default(original: Mapping[str, Any], parameters: Mapping[str, str], client: Client) -> bool:
-    """Create the copy first. Of two defaults Kubernetes uses the newer, so the copy wins even if both are marked."""
+    """Create the encrypted copy as the default, then unmark the original.
+
+    Of two defaults Kubernetes uses the newer, so the copy wins even while both are marked.
+    """
     metadata = {"name": ENCRYPTED, "annotations": {_DEFAULT: "true"}}
     copy = {**original, "metadata": metadata, "parameters": {**original.get("parameters", {}), **parameters}}
     client.apply({**copy, "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass"})

@@ -1,4 +1,4 @@
-"""A first spec for a managed service, for `sloth init` and the form of `sloth ui`."""
+"""Generates the initial spec of a managed cluster, for `sloth init` and the form of `sloth ui`."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ def services() -> dict[str, Managed]:
 
 
 def example_of(service: Managed) -> dict[str, Any]:
-    """`size`, `location` and `count` of a first pool."""
+    """Return the `size`, `location` and `count` of the service's example pool."""
     return {"count": 2, **getattr(registry.provider(service.provider), "example", {}), **service.example}
 
 
 def first_notes(service: Managed) -> list[str]:
-    """Fee and end of support of a new cluster."""
+    """Return two notes for a new cluster: the fee, and the end of support."""
     support = support_at(service, ClusterSpec(name=""), next(iter(service.support)))
     return [support.price, support.term]
 
 
 def managed_spec(name: str, service: Managed, fields: Mapping[str, Any] | None = None) -> str:
-    """With these `fields` of its pool in place of the example's. Raises ConfigError for an invalid name."""
+    """Render an initial spec, in which `fields` override the example pool's. Raises ConfigError for an invalid name."""
     head = first_spec(name).partition("\n")[2].partition("spec:\n")[0]
     pool = {"name": service.inner_pool or "work", "role": "worker", "provider": service.provider}
     pool |= {key: value for key, value in sorted({**example_of(service), **(fields or {})}.items(), reverse=True)}

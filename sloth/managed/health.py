@@ -1,4 +1,4 @@
-"""Phase: ask the API of a managed cluster for what the rules of health need."""
+"""Defines the phase that queries a managed cluster's API for the input of the health rules."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 @dataclass
 class ManagedProbe:
-    """Keeps the API's answers for `view_of`."""
+    """A phase that queries the cluster's API and keeps the responses for the health rules."""
 
     surveyed: bool  # the cloud was asked before
     title: str = "Check the cluster"
@@ -42,7 +42,7 @@ class ManagedProbe:
     claims: Sequence[ManagedClaim] = ()
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """A failure to reach the API is an answer, too."""
+        """Query the API. A failure to reach the API is stored as a result instead of being raised."""
         try:
             if self.surveyed:
                 require_own(cluster)
@@ -59,7 +59,7 @@ class ManagedProbe:
         return cluster
 
     def view_of(self, cluster: Cluster) -> View:
-        """Return the input of rules for a cluster after this phase."""
+        """Return the input of the health rules, after this phase has run."""
         return View(
             leases=(),
             running=frozenset(),
@@ -120,7 +120,7 @@ def _list_balancers(client: Client, _say: object) -> tuple[list[dict[str, Any]],
 
 
 def _workloads(client: Client, _say: object) -> list[list[str]]:
-    """As `addons.ask_for_addons` prints them."""
+    """List the addons' workloads as rows, in the format that `addons.ask_for_addons` prints."""
     rows = []
     for kind in addons.KINDS.split(","):
         for item in client.list(kind, "*", labels=addons.LABEL):

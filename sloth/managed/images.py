@@ -1,4 +1,4 @@
-"""Phase: the images of addons, which the nodes of a managed cluster pull themselves, by digest."""
+"""Defines the phase that pins addon images by digest. The nodes of a managed cluster pull these images themselves."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.model.spec import ClusterSpec
 
 
 def find_digest(ref: str, spec: ClusterSpec) -> str:
-    """That of the index, so that it fits every architecture. Raises MachinesError."""
+    """Return the digest of the image's index, which is valid for every architecture. Raises MachinesError."""
     from sloth.artifacts.fetch import Http, Refused, tls_context
     from sloth.artifacts.registry_pull import digest_of
 
@@ -28,13 +28,13 @@ def find_digest(ref: str, spec: ClusterSpec) -> str:
 
 @dataclass(frozen=True)
 class PinImages:
-    """A tag is resolved once, and the record keeps its digest. Without `resolve`, no registry is asked."""
+    """A phase that resolves each tag once and saves its digest in the record. Without `resolve`, no registry is queried."""
 
     resolve: Callable[[str, ClusterSpec], str] | None = None
     title: str = "Images of addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """An image whose registry does not answer keeps its tag: the nodes may reach it all the same."""
+        """Pin the images. If a registry does not respond, the image keeps its tag, since the nodes may still reach it."""
         needs = [need for each in chosen(cluster.spec, cluster.version) for need in each.needs() if need.kind == "image"]
         refs = {need: Variant(need=need, origin="upstream").ref for need in needs}
         layout = layout_of(cluster.record)

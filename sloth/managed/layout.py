@@ -1,4 +1,4 @@
-"""What the record keeps of a managed cluster, and the plan that follows from it. Pure functions."""
+"""Defines the recorded layout of a managed cluster, and derives the plan for the cloud from it. Pure functions."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from sloth.model.versions import numbers
 
 @dataclass(frozen=True, kw_only=True)
 class Layout:
-    """Saved before anything is created or deleted, so that the next run continues an interrupted one."""
+    """The versions, access and pools of a managed cluster.
+
+    Saved before anything is created or deleted, so that the next run can continue an interrupted run.
+    """
 
     version: str  # minor of the control plane
     addons_version: str
@@ -45,13 +48,13 @@ class Layout:
         return replace(self, pools=tuple(changed if pool.name == changed.name else pool for pool in self.pools))
 
     def into(self, record: Record) -> Record:
-        """The record with this layout."""
+        """Return a copy of `record` that contains this layout."""
         plain = msgspec.json.decode(msgspec.json.encode(self))
         return replace(record, managed=plain, kubernetes_version=exact(self.version))
 
 
 def layout_of(record: Record) -> Layout:
-    """The recorded layout; an empty one for a cluster that does not exist."""
+    """Return the recorded layout, or an empty layout if the cluster does not exist."""
     return msgspec.convert(record.managed, prepare(Layout)) if record.managed else Layout(version="", addons_version="")
 
 
@@ -65,18 +68,18 @@ def plugins_of(spec: ClusterSpec) -> tuple[Managed, Cloud]:
 
 
 def minor_of(version: str) -> str:
-    """`1.36` for a version in any cloud's words; "" for none."""
+    """Return the minor version, such as `1.36`, from any cloud's version string, or "" if there is none."""
     found = re.search(r"\d+\.\d+", version)
     return found[0] if found else ""
 
 
 def exact(minor: str) -> str:
-    """The form that the rest of sloth compares; the cloud chooses the real patch."""
+    """Expand a minor version to the form `v1.36.0`, which the rest of sloth compares. The cloud chooses the real patch."""
     return f"v{minor}.0"
 
 
 def newer(*versions: str) -> str:
-    """The highest minor."""
+    """Return the highest minor version among `versions`."""
     return max(map(minor_of, versions), key=numbers)
 
 
@@ -85,7 +88,10 @@ def region_of(cloud: Cloud, spec: ClusterSpec) -> str:
 
 
 def with_seen(layout: Layout, seen: SeenCluster | None, *, upgrading: bool) -> Layout:
-    """With the versions that the cloud has moved to by itself: a lower one would be a rollback, or a replacement."""
+    """Update the layout to the versions that the cloud has moved to by itself.
+
+    A lower version would cause a rollback or a replacement.
+    """
     if seen is None:
         return layout
     runs = {pool.name: pool.version for pool in seen.pools}
@@ -95,7 +101,7 @@ def with_seen(layout: Layout, seen: SeenCluster | None, *, upgrading: bool) -> L
 
 
 def node_pool(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, *, name: str, version: str, size: str = "") -> NodePool:
-    """What the spec asks for. `size` counts if it is among the pool's choices."""
+    """Build the node pool that the spec describes. `size` is used only if it is among the pool's choices."""
     sizes, options = cloud.choices(spec, pool, "size"), cloud.options(spec)
     size = size if size in sizes else sizes[0]
     return NodePool(
@@ -130,7 +136,7 @@ def next_name(service: Managed, pool: str, taken: Sequence[str]) -> str:
 
 
 def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, *, cluster_id: str = "") -> ManagedPlan:
-    """All that the service declares. Raises ConfigError."""
+    """Build the plan of everything that the managed service declares at the cloud. Raises ConfigError."""
     if not layout.access:  # `validate` refuses it, but a recorded spec is not checked again
         raise ConfigError(
             "config/managed",
@@ -168,7 +174,7 @@ def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, 
 
 
 def first_layout(spec: ClusterSpec, access: Sequence[str], created: str) -> Layout:
-    """That of a new cluster with the first size of each pool. Asks no cloud."""
+    """Return the layout of a new cluster, with the first size of each pool. Sends no request to the cloud."""
     service, cloud = plugins_of(spec)
     version = minor_of(spec.kubernetes.version)
     pools = [node_pool(cloud, spec, pool, name=next_name(service, pool.name, ()), version=version) for pool in spec.pools]
@@ -178,7 +184,7 @@ def first_layout(spec: ClusterSpec, access: Sequence[str], created: str) -> Layo
 
 
 def describe(pool: NodePool) -> str:
-    """`3 x m7i.large in eu-central-1a`."""
+    """Describe a pool, for example as `3 x m7i.large in eu-central-1a`."""
     count = f"{pool.count} to {pool.most}" if pool.most else str(pool.count)
     return f"{count} x {pool.size}{' (spot)' if pool.spot else ''} in {', '.join(pool.locations)}"
 

@@ -1,4 +1,4 @@
-"""The nodes of a managed cluster as its API lists them."""
+"""Lists, waits for and drains the nodes of a managed cluster through the Kubernetes API."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Say = Callable[[str], None]
 
 
 def list_members(client: Client, _say: object = None) -> tuple[Member, ...]:
-    """Raises ApiError."""
+    """List the cluster's nodes. Raises ApiError."""
     return tuple(map(_member, client.each("nodes")))
 
 
@@ -51,13 +51,16 @@ def count_ready(members: Sequence[Member], pool: NodePool) -> int:
 
 
 def lagging(members: Sequence[Member], pool: NodePool) -> list[str]:
-    """Its nodes in service that are older than the cloud reports for the pool: AKS tells the version that was asked for."""
+    """List the pool's ready, uncordoned nodes that are older than the version that the cloud reports for the pool.
+
+    AKS reports the requested version.
+    """
     serving = [member for member in members if member.group == pool.name and member.ready and not member.cordoned]
     return [x.name for x in serving if x.version and newer(x.version, pool.version) != minor_of(x.version)]
 
 
 def wait_until_ready(pools: Sequence[NodePool], client: Client, say: Say) -> None:
-    """Until each pool has its count of Ready nodes. Raises KubernetesError, ApiError."""
+    """Wait until each pool has its full count of Ready nodes. Raises KubernetesError or ApiError."""
     from sloth.kube.threads import sleep
 
     reported = ""
@@ -84,7 +87,10 @@ def drain_members(
     in_turn: bool = False,
     pods: Collection[str] = (),
 ) -> bool:
-    """One after the other, within `seconds` or their pool's timeout. Raises KubernetesError that names blocking budgets."""
+    """Drain the nodes one at a time, each within `seconds` or its pool's timeout.
+
+    Raises KubernetesError, which names the blocking disruption budgets.
+    """
     timeouts = {pool.name: pool.drain_timeout for pool in spec.pools}
     for member in members:
         how = rules(seconds or timeouts.get(member.pool, SECONDS), lives=member.ready, budgets=budgets, pods=pods)
@@ -99,7 +105,7 @@ def drain_members(
 
 
 def node_rows(members: Sequence[Member], provider: str) -> list[dict[str, Any]]:
-    """For `status` and `nodes list`."""
+    """Return the rows of the node table for `status` and `nodes list`."""
     return [
         {
             "name": member.name,

@@ -1,4 +1,4 @@
-"""The outage in a managed cluster: which nodes join and leave in which order."""
+"""Predicts the outages in a managed cluster from the order in which nodes join and leave."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from sloth.phases.server import api_order
 
 
 def predict_layout(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Outages]:
-    """Predict the outage on the way to this layout."""
+    """Predict the outages that the change to `layout` causes."""
     try:
         cluster = yield from Reach().run(cluster)
         members = yield api_order("list nodes", None, cluster, list_members, changes=False)
@@ -35,7 +35,7 @@ def predict_layout(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Ou
 
 
 def list_pool_steps(layout: Layout, members: Sequence[Member]) -> list[NodeStep]:
-    """Return the steps of `up`: pools grow, then those that leave are drained, then an inner pool gets its new nodes."""
+    """Return the steps of `up`: grow the pools, drain the pools being removed, then give the built-in pool new nodes."""
     going = {*layout.leaving, *([layout.rotated.name] if layout.rotated else [])}
     steps: list[NodeStep] = []
     for pool in layout.staying:

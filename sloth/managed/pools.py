@@ -1,4 +1,4 @@
-"""Phases with the nodes of a managed cluster: list them, wait for pools, drain and delete those that leave."""
+"""Defines the phases that list a managed cluster's nodes, wait for pools, and drain and delete the pools being removed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _WHY = "replacement"  # that sloth has cordoned a node
 
 @dataclass(frozen=True)
 class ListMembers:
-    """Changes nothing."""
+    """A phase that lists the cluster's nodes. Changes nothing."""
 
     title: str = "List nodes"
 
@@ -41,12 +41,15 @@ class ListMembers:
 
 @dataclass(frozen=True)
 class Pools:
-    """Nothing is drained before the pools that stay are Ready."""
+    """A phase that waits until the remaining pools are Ready, and only then drains and deletes the pools being removed."""
 
     title: str = "Nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError that names blocking budgets; the next `up` continues."""
+        """Wait for the pools, then remove the old pools.
+
+        Raises KubernetesError, which names the blocking disruption budgets; the next `up` continues.
+        """
         layout = layout_of(cluster.record)
         cluster = yield from await_pools(cluster, layout.staying)
         if going := [*layout.leaving, *([layout.rotated.name] if layout.rotated else [])]:
@@ -73,7 +76,7 @@ def warn_of_drain(cluster: Cluster, members: Sequence[Member]) -> PhaseRun:
 
 
 def await_pools(cluster: Cluster, pools: Sequence[NodePool]) -> PhaseRun:
-    """The cluster with its members, when these pools are complete."""
+    """Wait until `pools` have all their nodes Ready, and return the cluster with its current nodes."""
     cluster = yield from ListMembers().run(cluster)
     if late := [pool for pool in pools if count_ready(cluster.members, pool) < pool.count]:
         title = f"wait for the nodes of {', '.join(pool.name for pool in late)}"
@@ -83,7 +86,10 @@ def await_pools(cluster: Cluster, pools: Sequence[NodePool]) -> PhaseRun:
 
 
 def _require_zones(client: Client, groups: Collection[str], staying: Sequence[NodePool]) -> None:
-    """Check the disks in these groups. A pool that stays counts in all its zones, because it can grow there."""
+    """Check that the disks used by the pools in `groups` are in zones that keep a pool.
+
+    A remaining pool counts in all its zones, because it can grow there.
+    """
     joins = [
         Join(name=f"{pool.name} in {zone}", labels=pool.labels, taints=pool.taints, location=zone)
         for pool in staying
@@ -94,7 +100,7 @@ def _require_zones(client: Client, groups: Collection[str], staying: Sequence[No
 
 
 def _empty(spec: ClusterSpec, groups: Collection[str], staying: Sequence[NodePool], client: Client, say: Say) -> bool:
-    """Also the nodes that the cloud adds meanwhile, which is how an autoscaler answers a drain."""
+    """Drain the pools in `groups`, including the nodes that an autoscaler adds in response to the drain."""
     drained: set[str] = set()
     try:
         _require_zones(client, groups, staying)

@@ -1,4 +1,4 @@
-"""What a managed cluster's pools cost, and their fallbacks."""
+"""Reports the cost of a managed cluster's pools, and of their fallback sizes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.phases.purchase import Fallback, announce_fallbacks, announce_purchas
 
 
 def announce_bill(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Bill | None]:
-    """Say what the layout's new machines cost, and return the bill; None if no machine comes or goes."""
+    """Report the cost of the layout's new machines, and return the bill. Return None if no machine is added or removed."""
     running = {pool.name: pool.count for pool in cluster.seen.cluster.pools} if cluster.seen.cluster else {}
     before = [replace(pool, count=running[pool.name]) for pool in layout_of(cluster.record).pools if pool.name in running]
     staying = {pool.name: pool for pool in (*layout.staying, layout.rotated) if pool}
@@ -38,7 +38,7 @@ def announce_bill(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Bil
 
 
 def announce_other_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -> Generator[Order, Any, None]:
-    """Announce the pools that have not got their `wanted` size, by name."""
+    """Report the pools that did not get their preferred size. `wanted` maps pool names to preferred sizes."""
     pairs = [(replace(pool, size=wanted[pool.name]), pool) for pool in pools if pool.size != wanted[pool.name]]
     if not pairs:
         return
@@ -56,7 +56,7 @@ def announce_other_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -
 
 
 def _with_scaled_count(pool: NodePool, running: int) -> NodePool:
-    """Give a pool that the cloud scales the machines that it has now, within its limits."""
+    """Set the count of an autoscaled pool to its number of running machines, within the pool's limits."""
     return pool if pool.most is None else replace(pool, count=min(max(running, pool.count), pool.most))
 
 

@@ -1,4 +1,4 @@
-"""Phase: reach the API of a managed cluster directly, and say why not."""
+"""Defines the phase that connects directly to a managed cluster's API, and explains connection failures."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _REFUSED = ("kube/unauthorized", "kube/forbidden")
 
 
 def kubeconfig_of(name: str, seen: SeenCluster) -> Secret:
-    """With the service's certificate, else with an exec entry that asks sloth for a token."""
+    """Build a kubeconfig with the service's client certificate, or else with an exec entry that asks sloth for a token."""
 
     def encoded(pem: str) -> str:
         return base64.b64encode(pem.encode()).decode()
@@ -54,13 +54,13 @@ def kubeconfig_of(name: str, seen: SeenCluster) -> Secret:
 
 @dataclass(frozen=True)
 class Reach:
-    """With the survey's address and credentials if there was one, else with the record's."""
+    """A phase that connects to the API with the address and credentials that the cloud reported, or else the recorded ones."""
 
     building: bool = False  # in `up`: the kubeconfig is saved, and a rehearsal may have no cluster yet
     title: str = "Reach the API"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ConnectError, CredentialsError, UsageError."""
+        """Check that the API accepts requests. Raises ConnectError, CredentialsError or UsageError."""
         seen, name = cluster.seen.cluster, cluster.spec.name
         kubeconfig = kubeconfig_of(name, seen) if seen and seen.server else cluster.record.kubeconfig
         if kubeconfig is None and self.building:

@@ -1,4 +1,4 @@
-"""What needs nodes of sloth's own, and what to use on a managed cluster instead.
+"""Lists the operations that need nodes that sloth runs itself, and the alternatives on a managed cluster.
 
 A command that declares none of these is refused too, as soon as it asks for machines (`RunContext.machines`).
 """

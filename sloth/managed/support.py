@@ -16,7 +16,7 @@ _SOON = 60  # days
 
 @dataclass(frozen=True, kw_only=True)
 class Support:
-    """Fees are US dollars an hour."""
+    """The support period and the control-plane fees of one Kubernetes version. Fees are in US dollars per hour."""
 
     service: str
     version: str
@@ -56,7 +56,7 @@ class Support:
 
 
 def support_of(spec: ClusterSpec, version: str) -> Support:
-    """Of that minor, by the version data."""
+    """Return the support period and fees of a minor version at the spec's service, according to the version data."""
     return support_at(plugins_of(spec)[0], spec, version)
 
 

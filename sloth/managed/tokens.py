@@ -29,7 +29,7 @@ _NEW = 60.0  # seconds for which a token counts as new
 
 @dataclass(frozen=True)
 class Tokens:
-    """Keeps the last token in the cluster's folder, because a new one costs a second and kubectl asks at each call."""
+    """Caches the last token in the cluster's directory, as a new token takes a second and kubectl asks on every call."""
 
     folder: Path
     spec: Callable[[], ClusterSpec] = field(repr=False)
@@ -39,7 +39,7 @@ class Tokens:
         return self.folder / "token.json"
 
     def get(self) -> Token:
-        """Raises CredentialsError."""
+        """Return the cached token, or else request a new token. Raises CredentialsError."""
         return self.kept() or self.new()
 
     def kept(self) -> Token | None:
@@ -65,12 +65,12 @@ class Tokens:
             self._file.unlink()
 
     def serve(self, connection: Connection) -> Connection:
-        """The connection with its exec entry answered in this process."""
+        """Return a copy of the connection whose exec entry is handled in this process."""
         return replace(connection, plugin=_OwnPlugin(command="sloth", tokens=self)) if connection.plugin else connection
 
 
 def _whose(spec: ClusterSpec) -> str:
-    """A digest of all that selects the principal. Another login often rewrites a file and changes no variable."""
+    """Hash the variables and files that select the principal. Another login often rewrites a file and changes no variable."""
     service, cloud = plugins_of(spec)
     prefixes = tuple(f"{each.variable.partition('_')[0]}_" for each in cloud.credentials)
     own = {name: value for name, value in os.environ.items() if name.startswith(prefixes)}
@@ -87,7 +87,10 @@ class _OwnPlugin(ExecPlugin, frozen=True, kw_only=True):
     issued: list[float] = msgspec.field(default_factory=list)  # when this connection got new tokens
 
     def answer(self, *, refused: bool) -> tuple[Secret, float]:
-        """An old token may have ended with its session. If a new one is refused, it is of the wrong principal."""
+        """Return a token and its expiry. A refused old token may have ended with its session, and is replaced.
+
+        A refused new token belongs to the wrong principal.
+        """
         if refused:
             self.tokens.forget()
             if self.issued and time.monotonic() - self.issued[-1] < _NEW:

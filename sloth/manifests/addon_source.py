@@ -28,7 +28,10 @@ _APPLYING = {"pre-install", "post-install", "pre-upgrade", "post-upgrade"}
 
 @dataclass(frozen=True, kw_only=True)
 class AddonSource:
-    """`folder` is empty, and stays as long as the source is used. `locate`: the place of a path in the spec."""
+    """Fetches and reads the source of one addon. `folder` is an empty directory that exists while the source is in use.
+
+    `locate` resolves a path from the spec.
+    """
 
     spec: AddonSpec
     cluster: ClusterSpec
@@ -44,7 +47,7 @@ class AddonSource:
         return Downloads(self.spec, self.cluster, self.folder, self.reveal)
 
     def read(self) -> Source:
-        """Raises SlothError."""
+        """Fetch the source, and read it as a chart or as manifests. Raises SlothError."""
         place = self._fetch()
         archive = place.is_file() and place.name.endswith((".tgz", ".tar.gz"))
         return self._chart(place) if self.spec.chart or archive or (place / "Chart.yaml").is_file() else self._manifests(place)
@@ -81,7 +84,10 @@ class AddonSource:
         return place
 
     def _clone(self) -> Path:
-        """Charts and kustomizations can use submodules anywhere; plain manifests only below `path`."""
+        """Clone the repository with the submodules it needs.
+
+        Charts and kustomizations can use submodules anywhere; plain manifests only below `path`.
+        """
         spec, root = self.spec, self.folder / "repository"
         clone(spec, root)
         self.pins.check(spec.git, spec.ref, root)
@@ -114,7 +120,7 @@ class AddonSource:
         )
 
     def _check_version(self, files: Mapping[str, bytes]) -> None:
-        """Helm ignores the version of a chart that it does not download."""
+        """Warn if the chart's version is not the spec's. Helm ignores the version of a chart that it does not download."""
         asked = self.spec.version.removeprefix("v")
         for document in read_documents("Chart.yaml", files.get("Chart.yaml", b"")):
             found = str(document.get("version")) if isinstance(document, dict) else ""

@@ -1,4 +1,4 @@
-"""Notes what the cluster answers while Helm renders a chart."""
+"""Records the cluster's responses while Helm renders a chart."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def find_named_parts(templates: Iterable[bytes]) -> set[str]:
 
 
 class AnswerLog:
-    """The answers of one rendering. `lookups` has a digest of the content of each object, by its title."""
+    """The cluster's responses during one rendering. `lookups` maps each object's title to a digest of its content."""
 
     def __init__(self, named_parts: Collection[str]) -> None:
         self.lookups: dict[str, str] = {}
@@ -38,7 +38,7 @@ class AnswerLog:
         self._answers: dict[str, str] = {}
 
     def add(self, path: str, answer: Answer) -> None:
-        """Note an answer. `path` has no leading slash."""
+        """Record a response. `path` has no leading slash."""
         if answer.status != HTTPStatus.OK:
             self._answers[path] = str(int(answer.status))
         elif _OBJECTS.fullmatch(path):
@@ -49,7 +49,7 @@ class AnswerLog:
             self._answers[path] = hashlib.sha256(answer.body).hexdigest()
 
     def digest(self, files: str) -> str:
-        """Return one digest of all answers and of the digest of the chart's `files`."""
+        """Return a single digest of all responses and of `files`, which is the digest of the chart's files."""
         return _digest([files, self._answers])
 
     def _select_content(self, item: Object) -> Object:
@@ -59,7 +59,7 @@ class AnswerLog:
 
 
 def _list_objects(document: Object) -> list[Object]:
-    """Return the objects of an answer, without releases: sloth writes those after each rendering."""
+    """Return the objects in a response. Helm releases are left out, because sloth writes them after each rendering."""
     objects = [document]
     if "items" in document and document["kind"].endswith("List"):
         objects = [{"kind": document["kind"].removesuffix("List"), **item} for item in document["items"] or ()]

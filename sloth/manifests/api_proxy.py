@@ -1,4 +1,4 @@
-"""A read-only view of a cluster on a loopback port, from which Helm answers `lookup` and `.Capabilities`.
+"""A read-only proxy to the cluster's API on a loopback port, which Helm uses for `lookup` and `.Capabilities`.
 
 Requests go through sloth's own client, so they take its route (such as SSH) and Helm gets no credentials.
 """
@@ -29,7 +29,9 @@ _IDLE = 60.0  # seconds that a connection may be silent
 
 @contextmanager
 def serve_api(client: Client, coming: Sequence[Object] = (), log: AnswerLog | None = None) -> Iterator[str]:
-    """Yield the URL. `coming`: CustomResourceDefinitions whose kinds are listed as if they were installed already.
+    """Run the proxy and yield its URL.
+
+    The kinds of the CustomResourceDefinitions in `coming` are listed as if they were already installed.
 
     Raises the client's first failure at the end: Helm passes over some, and would render for half a cluster.
     """
@@ -87,7 +89,10 @@ class _Proxy:
         return answer
 
     def _with_coming(self, path: str, answer: Answer) -> Answer:
-        """Discovery documents as in k8s.io/apimachinery, pkg/apis/meta/v1: APIGroupList and APIResourceList."""
+        """Add the kinds that are not installed yet to a discovery response.
+
+        The formats are APIGroupList and APIResourceList (k8s.io/apimachinery, pkg/apis/meta/v1).
+        """
         version = path.removeprefix("apis/")
         if path == "apis" and self._coming and answer.status == HTTPStatus.OK:
             document = json.loads(answer.body)
@@ -103,7 +108,7 @@ class _Proxy:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    """Every method but GET is answered with 501."""
+    """Handles GET requests to the proxy. Every other method gets status 501."""
 
     protocol_version = "HTTP/1.1"
     timeout = _IDLE
@@ -123,7 +128,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 def _resources(definitions: Sequence[Object]) -> dict[str, list[Object]]:
-    """`GROUP/VERSION` -> its entries of a discovery document."""
+    """Map each `GROUP/VERSION` of the definitions to its entries in a discovery document."""
     found: dict[str, list[Object]] = {}
     for spec in (each["spec"] for each in definitions):
         names = spec["names"]

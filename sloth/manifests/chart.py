@@ -39,7 +39,7 @@ _SOURCE = re.compile(r"^---\n(?=# Source: (.*)\n)", re.MULTILINE)
 
 @dataclass(frozen=True)
 class HelmChart:
-    """`catalogue.source.Chart`. `place`: its folder or archive; `files`: what is in there."""
+    """Implements `catalogue.source.Chart` with Helm. `place` is the chart's directory or archive, and `files` its content."""
 
     spec: AddonSpec
     place: Path
@@ -92,7 +92,7 @@ class HelmChart:
         return _last_of_each(read_objects(f"Helm's revision of {self.spec.name}", manifest.encode()))
 
     def _release(self, revision: int) -> Object:
-        """As much of a release as Helm needs to render the next one."""
+        """Build the minimal release that Helm needs to render the next revision."""
         name, namespace = ReleaseIdentity.of(self.spec).name, self.spec.namespace or DEFAULT
         chart = {"metadata": {"name": name}}
         return {"name": name, "namespace": namespace, "version": revision, "info": {"status": "deployed"}, "chart": chart}
@@ -129,7 +129,7 @@ class HelmChart:
 
     @cached_property
     def _files_digest(self) -> str:
-        """Of all files: a template can read one that counts as no input, such as README.md."""
+        """The digest of all files, because a template can read a file that does not count as input, such as README.md."""
         digests = sorted((name, hashlib.sha256(text).hexdigest()) for name, text in self.files.items())
         return hashlib.sha256(json.dumps(digests).encode()).hexdigest()
 
@@ -140,7 +140,7 @@ class HelmChart:
 
     @cached_property
     def _uses_clock(self) -> bool:
-        """Values can be templates too."""
+        """Whether a template uses the current time. Values are searched too, because values can be templates."""
         return any(map(_CLOCK.search, (*self.files.values(), json.dumps(self.values.content()).encode())))
 
 
@@ -149,7 +149,7 @@ def _in_chart(source: str) -> str:
 
 
 def _last_of_each(objects: Iterable[Object]) -> list[Object]:
-    """Of an object that is there twice the last one counts, as under Helm. Hooks for different events may share a name."""
+    """Keep the last of any duplicate objects, as Helm does. Hooks for different events may share a name, and are all kept."""
     found = {}
     for number, item in enumerate(objects):
         hook = "helm.sh/hook" in (item["metadata"].get("annotations") or {})

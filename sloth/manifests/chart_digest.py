@@ -24,7 +24,7 @@ def digest_of(value: object) -> str:
 
 
 def chart_digest(files: Mapping[str, bytes], values: object) -> str:
-    """Of what decides a chart's objects: a change of it is an upgrade, which renews random values.
+    """Hash the files and values that determine a chart's objects. A changed digest causes an upgrade, which renews random values.
 
     If a template does read a file that is left out here, its output changes, and that is an upgrade too.
     """
@@ -42,7 +42,7 @@ def chart_digest(files: Mapping[str, bytes], values: object) -> str:
 
 
 def _file_digest(name: str, content: bytes) -> str:
-    """Templates cannot see the comments of the files that Helm parses."""
+    """Hash a file. Files that Helm parses are hashed without their comments, because templates cannot see the comments."""
     if _PARSED.fullmatch(name):
         with suppress(KubernetesError):
             return digest_of(read_documents(name, content))

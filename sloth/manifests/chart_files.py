@@ -1,4 +1,4 @@
-"""Reads the files of a chart, also inside the archives of its subcharts, and what Helm makes of them."""
+"""Reads the files of a chart, including those in archives of subcharts, and parses Helm's output into objects."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Files = Iterator[tuple[str, bytes]]
 
 
 def read_chart(chart: Path, *, shared_folder: bool = False) -> dict[str, bytes]:
-    """Path -> content, of a folder or an archive, without hidden folders. Raises KubernetesError.
+    """Map each path in a chart's directory or archive to its content, skipping hidden directories. Raises KubernetesError.
 
     `shared_folder`: it also has the spec, and so perhaps plans and logs. Then only Helm's usual files count.
     """
@@ -41,7 +41,7 @@ def read_chart(chart: Path, *, shared_folder: bool = False) -> dict[str, bytes]:
 
 
 class _Reader:
-    """Reads at most `_LIMIT` bytes in all. Raises OSError and the errors of archives."""
+    """Reads a chart's files, up to `_LIMIT` bytes in total. Raises OSError and archive errors."""
 
     def __init__(self) -> None:
         self._size = 0
@@ -75,7 +75,7 @@ class _Reader:
                     yield (inside / name).as_posix(), self.read_file(path)
 
     def read_archive(self, content: bytes, prefix: str) -> Files:
-        """Below `prefix` with the archive's top folder; without both if there is no prefix."""
+        """Yield the archive's files below `prefix`. Without a prefix, the archive's top directory is stripped as well."""
         with tarfile.open(fileobj=io.BytesIO(content), mode="r:gz") as archive:
             for entry in archive:
                 self._count(entry.name, max(entry.size, tarfile.BLOCKSIZE))
@@ -95,7 +95,7 @@ class _LastKeyCounts(Values):
 
 
 def read_documents(name: str, text: bytes) -> list[object]:
-    """As Helm reads YAML: of a key that is there twice, the last one counts. Raises KubernetesError."""
+    """Parse YAML documents as Helm does: the last of duplicate keys wins. Raises KubernetesError."""
     try:
         found = [_LastKeyCounts().of(node) for node in nodes(decoded(text)) if node.value or node.id != "scalar"]
     except NotReadable as error:
@@ -104,12 +104,15 @@ def read_documents(name: str, text: bytes) -> list[object]:
 
 
 def read_objects(name: str, text: bytes) -> list[Object]:
-    """The objects in Helm's output or in a file of `crds/`, with lists taken apart. Raises KubernetesError."""
+    """Parse the objects in Helm's output or in a file of `crds/`, and flatten lists. Raises KubernetesError."""
     return [item for document in read_documents(name, text) for item in _objects(name, document)]
 
 
 def check_metadata(name: str, meta: Object) -> None:
-    """Labels and annotations are read and added before the server can refuse them. Raises KubernetesError."""
+    """Check that labels and annotations are mappings, since sloth reads and extends them before the server validates them.
+
+    Raises KubernetesError.
+    """
     for key in ("annotations", "labels"):
         if not isinstance(meta.get(key) or {}, dict):
             hint = f"write `metadata.{key}` as `key: value`"

@@ -22,7 +22,7 @@ _SEPARATOR = re.compile(r"\\.|([,=])")  # in `--set`, these end a path unless th
 
 @dataclass(frozen=True)
 class ChartValues:
-    """`locate`: the place of a path in the spec. `reveal`: the value of a secret reference.
+    """The values of one chart. `locate` resolves a path from the spec, and `reveal` resolves a secret reference.
 
     Everything is read once, and secrets only when they are needed.
     """
@@ -33,7 +33,7 @@ class ChartValues:
 
     @cached_property
     def _files(self) -> list[tuple[Path, bytes]]:
-        """Raises ConfigError."""
+        """The path and content of each values file. Raises ConfigError."""
         found = []
         for path in map(self.locate, self.spec.values_files):
             try:
@@ -61,12 +61,12 @@ class ChartValues:
         return {key: value for key, value in self.spec.values.items() if key != "file" or not self.spec.values_files}
 
     def content(self) -> list[object]:
-        """For a digest: without comments and formatting, and without secrets. Raises ConfigError."""
+        """Return the values as input for a digest, without comments, formatting or secret values. Raises ConfigError."""
         return [self._documents, self._inline, sorted(self.spec.secrets)]
 
     @cached_property
     def _decrypted(self) -> dict[Path, str]:
-        """Files that are encrypted with SOPS, which notes itself under the key `sops`."""
+        """The decrypted text of each values file that is encrypted with SOPS, recognized by the key `sops`."""
         found = {}
         for (path, _), documents in zip(self._files, self._documents, strict=True):
             if any(isinstance(each, dict) and isinstance(each.get("sops"), dict) and "mac" in each["sops"] for each in documents):
@@ -80,11 +80,14 @@ class ChartValues:
         return {path: self.reveal(reference) for path, reference in self.spec.secrets.items()}
 
     def secrets(self) -> list[str]:
-        """Raises CredentialsError."""
+        """Return the decrypted values files and the values of the secrets. Raises CredentialsError."""
         return [*self._decrypted.values(), *(self._secrets[path] for path in sorted(self._secrets))]
 
     def options(self, folder: Path) -> list[str]:
-        """Helm's options, with files in that private folder: no value is in an argument. Raises CredentialsError."""
+        """Write the values to files in the private `folder`, and return the Helm options that name the files.
+
+        No value appears in an argument. Raises CredentialsError.
+        """
         texts = [(self._decrypted.get(path) or decoded(text)).encode() for path, text in self._files]  # Helm reads no UTF-16
         files = [("--values=", text) for text in (*texts, json_for_yaml(self._inline).encode())]
         files += [(f"--set-file={_escape(path)}=", value.encode()) for path, value in self._secrets.items()]

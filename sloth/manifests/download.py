@@ -1,4 +1,4 @@
-"""Downloads manifests: encrypted by default, with a size limit, and compared with a checksum if given."""
+"""Downloads a manifest: over HTTPS by default, with a size limit, and verified against a checksum if one is given."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Downloads charts, their dependencies and OCI artifacts, with the spec's registry logins, mirrors and authorities."""
+"""Downloads charts, their dependencies and OCI artifacts, with the spec's registry logins, mirrors and CAs."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _EXACT = re.compile(r"v?\d+\.\d+\.\d+\S*")
 
 @dataclass(frozen=True)
 class Downloads:
-    """For one addon. `folder` is private and empty."""
+    """Downloads the chart or OCI artifact of one addon into `folder`, which is private and empty."""
 
     spec: AddonSpec
     cluster: ClusterSpec
@@ -45,7 +45,7 @@ class Downloads:
 
     @property
     def _logins(self) -> dict[str, RegistryLogin]:
-        """By host. The addon's own is only for the server that its entry names."""
+        """The registry logins by host. The addon's own login applies only to the server that the addon's entry names."""
         found = dict(self.cluster.kubernetes.logins)
         if self.spec.login:
             password = Reference(self.spec.login.password, lambda reference: Secret(self.reveal(reference)))
@@ -55,19 +55,19 @@ class Downloads:
         return found
 
     def _find_web_login(self, address: str) -> Login | None:
-        """Return the login for a chart repository. None is sent unencrypted."""
+        """Return the login for a chart repository. A login is never sent unencrypted."""
         login = self._logins.get(registry_name(address)) if address.startswith("https://") else None
         return Login(username=login.username, secret=login.password.value) if login else None
 
     def artifact(self) -> Path:
-        """The unpacked files of `oci`. Raises KubernetesError, CredentialsError, MachinesError."""
+        """Download and unpack `oci`, and return its directory. Raises KubernetesError, CredentialsError or MachinesError."""
         reference = self.spec.oci.removeprefix(OCI)
         with self._explain_refusal(reference):
             pull_folder(reference, self.folder / "artifact", http=self._http(), registries=self._registries())
         return self.folder / "artifact"
 
     def chart(self) -> Path:
-        """The folder of `chart`. Raises KubernetesError, CredentialsError, MachinesError."""
+        """Download `chart`, and return its directory. Raises KubernetesError, CredentialsError or MachinesError."""
         chart, version, target = self.spec.chart, self.spec.version, self.folder / "chart"
         options = ["--untar", "--untardir", str(target), *(["--version", version] if version else [])]
         if self._has_mirror(chart) and ("@" in chart or not version or _EXACT.fullmatch(version)):
@@ -86,7 +86,10 @@ class Downloads:
         return address.startswith(OCI) and registry_name(address) in self.cluster.kubernetes.registries
 
     def _pull_through_mirror(self, chart: str, version: str, archive: Path) -> None:
-        """Helm knows no mirrors, but only Helm knows ranges: the version must be exact."""
+        """Pull a chart through a registry mirror, which Helm cannot do.
+
+        The version must be exact, because only Helm resolves ranges.
+        """
         reference = chart.removeprefix(OCI)
         reference += "" if re.search(r"[:@][^/]*$", reference) else f":{version.replace('+', '_')}"
         with self._explain_refusal(reference):
@@ -99,7 +102,10 @@ class Downloads:
         return Path(self._run_helm(["env", variable]).decode().strip())
 
     def _pull_or_log_in(self, chart: str, options: list[str], target: Path) -> None:
-        """Use the host's login only if Helm fails without it: it may be meant for the images on that host alone."""
+        """Pull the chart, and use the host's login only if Helm fails without it.
+
+        The login may be meant only for the images on that host.
+        """
         try:
             self._pull_with_helm(chart, options)
         except KubernetesError as error:
@@ -108,7 +114,10 @@ class Downloads:
             self._pull_with_login(chart, options, target)
 
     def _pull_with_login(self, chart: str, options: list[str], target: Path) -> None:
-        """Helm takes a password only as an argument, which others can read, or from its list of repositories."""
+        """Pull a chart with a login.
+
+        Helm takes a password only from its list of repositories, or as an argument, which other users can read.
+        """
         login = self._find_web_login(chart)
         if login is None:
             raise self._failure(chart, "a login is sent only over HTTPS")
@@ -133,7 +142,7 @@ class Downloads:
             raise self._failure(chart, error.detail) from None
 
     def _pull_with_helm(self, chart: str, options: list[str]) -> None:
-        """`https://HOST/PATH/NAME` is an archive, or else a chart in the repository at `https://HOST/PATH`."""
+        """Pull `https://HOST/PATH/NAME` as an archive, or else as a chart in the repository at `https://HOST/PATH`."""
         attempts = [[chart]]
         if chart.startswith(_WEB) and not _names_archive(chart):
             repository, _, name = chart.rpartition("/")
@@ -150,7 +159,7 @@ class Downloads:
         raise self._failure(chart, "\n".join(reasons))
 
     def with_dependencies(self, chart: Path) -> Path:
-        """The chart, or if subcharts are missing, a copy that has them: the user's folder stays as it is."""
+        """Return the chart, or a copy with the missing subcharts added. The user's directory is never changed."""
         if not _lacks_dependencies(chart):
             return chart
         copy = self._copy(Path(os.path.abspath(chart)))
@@ -158,7 +167,7 @@ class Downloads:
         return copy
 
     def _copy(self, chart: Path) -> Path:
-        """With the charts that it names by `file://`, at the same relative places."""
+        """Copy a chart and its `file://` dependencies, keeping their relative paths."""
         copy = self.folder / "copy" / chart.relative_to(chart.anchor)
         if not copy.exists() and chart.is_dir():
             shutil.copytree(chart, copy, ignore=shutil.ignore_patterns(".git", ".venv"), ignore_dangling_symlinks=True)
@@ -197,7 +206,10 @@ class Downloads:
             raise self._failure("the dependencies of its chart", error.detail) from None
 
     def _repositories(self, addresses: Iterable[str]) -> dict[str, str]:
-        """Helm wants `helm repo add` for each repository in Chart.lock. Those that the user has added keep their logins."""
+        """Return the settings that register `addresses`, as Helm needs `helm repo add` for each repository in Chart.lock.
+
+        Repositories that the user has added keep their logins.
+        """
         known: list[dict[str, Any]] = []
         with suppress(OSError):
             for document in read_documents("Helm's repositories", self._helm_path("HELM_REPOSITORY_CONFIG").read_bytes()):
@@ -212,12 +224,15 @@ class Downloads:
         return self._write_repositories(list(wanted.values()))
 
     def _write_repositories(self, entries: list[dict[str, Any]]) -> dict[str, str]:
-        """Return the settings with which Helm knows only these."""
+        """Write a repository list, and return the settings with which Helm knows only these repositories."""
         file = self._private_file("repositories.yaml", json.dumps({"repositories": entries}, ensure_ascii=False))
         return {"HELM_REPOSITORY_CONFIG": file, "HELM_REPOSITORY_CACHE": str(self.folder / "indexes")}
 
     def _helm_settings(self, addresses: Iterable[str]) -> dict[str, str]:
-        """Without a login in the spec, Helm takes that of `helm registry login` or `docker login`."""
+        """Return Helm's environment variables for the spec's registry logins and CAs.
+
+        Without a login in the spec, Helm uses the login of `helm registry login` or `docker login`.
+        """
         found = {}
         hosts = {registry_name(each) for each in addresses if each.startswith(OCI)}
         logins = {host: login for host, login in self._logins.items() if registry_name(host) in hosts}
@@ -290,7 +305,10 @@ def _dependencies(chart: Path, names: Iterable[str] = _DECLARING) -> list[Mappin
 
 
 def _locked_dependencies(chart: Path) -> list[Mapping[str, Any]]:
-    """With the lock's versions in place of ranges. Helm writes it in the order of the dependencies."""
+    """Return the dependencies with the lock file's versions instead of ranges.
+
+    Helm writes the lock file in the order of the dependencies.
+    """
     declared, locked = _dependencies(chart), _dependencies(chart, _LOCKS)
     if [each.get("name") for each in declared] != [each.get("name") for each in locked]:
         return declared
@@ -302,7 +320,7 @@ def _locked_dependencies(chart: Path) -> list[Mapping[str, Any]]:
 
 @contextmanager
 def _only_dependencies(chart: Path, dependencies: list[Mapping[str, Any]]) -> Iterator[None]:
-    """For the time of the block, the copy of a chart declares only these."""
+    """Make the copy of a chart declare only `dependencies` for the duration of the block."""
     originals = {path: path.read_bytes() for name in (*_DECLARING, *_LOCKS) if (path := chart / name).is_file()}
     for path in originals:
         path.unlink()
@@ -324,7 +342,7 @@ def _local_dependencies(chart: Path) -> list[Path]:
 
 
 def _lacks_dependencies(chart: Path) -> bool:
-    """Whether one that has a repository is missing in `charts/`."""
+    """Return whether a dependency that has a repository is missing from `charts/`."""
     names = [path.name for path in (chart / "charts").glob("*")]
     return any(
         each.get("repository") and not any(x == each.get("name") or _is_archive_of(str(each.get("name")), x) for x in names)

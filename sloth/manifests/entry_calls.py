@@ -1,4 +1,4 @@
-"""Reads everything in which an entry can name a Service: its values, patches, secrets, files and manifests."""
+"""Finds the Services that an addon entry refers to in its values, patches, secrets, files and manifests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ def read_entry_calls(
     locate: Callable[[str], Path],
     reveal: Callable[[Mapping[str, Any]], str],
 ) -> Calls:
-    """Return the entry's calls. A source that cannot be read is no error here, because the entry's own run reports it."""
+    """Return the Service addresses that the entry refers to.
+
+    An unreadable source is no error here, because applying the entry reports it.
+    """
     namespace = name_namespace(entry)
     values = {key: value for key, value in entry.values.items() if not (entry.use and key in _NO_CALLS)}
     calls = find_calls(namespace, [values, entry.patches])

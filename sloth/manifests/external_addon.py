@@ -1,4 +1,4 @@
-"""Reads the sources of addons once for each run, and holds them against the plan that the run applies."""
+"""Reads the source of each addon once per run, and checks that the source matches the plan being applied."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ _SEALED = "the charts of a saved plan"
 
 
 class ExternalAddons:
-    """`catalogue.source.Fetcher`. `below`: the spec's folder, where relative paths begin; None if the spec is from the record."""
+    """Implements `catalogue.source.Fetcher`.
+
+    Relative paths start at `below`, the spec's directory, which is None if the spec comes from the record.
+    """
 
     def __init__(
         self,
@@ -62,7 +65,7 @@ class ExternalAddons:
         self.close = weakref.finalize(self, _delete_folders, self._folders)
 
     def fetch(self, spec: AddonSpec) -> Source:
-        """Raises SlothError."""
+        """Return the addon's source, which is read once per run. Raises SlothError."""
         with self._entry_locks.setdefault(spec.name, threading.RLock()):
             return self._fetch(spec)
 
@@ -116,13 +119,16 @@ class ExternalAddons:
         return source.read()
 
     def lacks_version(self, spec: AddonSpec) -> bool:
-        """Return whether it names a chart of a repository, and no version. The spec's rules cannot tell that from a folder."""
+        """Return whether the addon names a chart in a repository but no version.
+
+        The spec's validation cannot tell such a chart from a directory.
+        """
         if not spec.chart or spec.version or spec.has_local_chart or ".tgz" in spec.chart:
             return False
         return spec.chart.startswith("http://") if "://" in spec.chart else not self._locate(spec, spec.chart).exists()
 
     def require(self, rehearsed: ExternalAddons) -> None:
-        """Apply only what that rehearsal has read: minutes may pass, in which a branch moves or a file is edited."""
+        """Accept only the sources that the dry run read, since a branch may move or a file may change in the meantime."""
         secrets = rehearsed.plan_secrets
         self.plan_secrets = PlanSecrets(unread=secrets.unread)
         self._approved = {
@@ -141,7 +147,7 @@ class ExternalAddons:
         return base64.b64encode(seal.close(gzip.compress(text.encode()), _SEALED)).decode()
 
     def open_samples(self, sealed: str, seal: Seal) -> None:
-        """Take over the renderings of a plan file. Raises KubernetesError (`kube/sealed`), CredentialsError."""
+        """Decrypt and load the chart renderings of a plan file. Raises KubernetesError (`kube/sealed`) or CredentialsError."""
         for name, sample in json.loads(gzip.decompress(seal.open(base64.b64decode(sealed), _SEALED))).items():
             first, second = Rendering(**sample["first"]), Rendering(**sample["second"])
             self.samples[name] = Sample(inputs=sample["inputs"], revision=sample["revision"], first=first, second=second)

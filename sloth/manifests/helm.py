@@ -1,4 +1,4 @@
-"""The program `helm`: pinned, installed on first use, and run apart from the user's kubeconfig."""
+"""Finds and runs `helm`, which is pinned, installed on first use, and isolated from the user's kubeconfig."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _INSTALLING = threading.Lock()  # addons are rendered side by side
 
 
 def helm_need() -> Need:
-    """The pinned release for this machine, checked against the checksum that is published beside it."""
+    """Describe the pinned Helm release for this machine, which is verified against its published checksum."""
     system, _ = this_machine()
     url = f"{_RELEASES}/helm-{{version}}-{system}-{{arch}}.tar.gz"
     member = f"{system}-{{arch}}/helm"
@@ -42,7 +42,10 @@ def helm_need() -> Need:
 
 
 def find_helm(mirror: str = "", authorities: str = "") -> str:
-    """The pinned one, else a recent one in PATH, else the pinned one from a mirror or its server. Raises KubernetesError."""
+    """Return the path of Helm: the pinned binary, else a recent version in PATH, else a download of the pinned binary.
+
+    The download comes from a mirror or from Helm's server. Raises KubernetesError.
+    """
     pinned = cache_dir() / "engine" / f"helm-{VERSION}"
     with _INSTALLING:
         if not pinned.is_file() and (own := shutil.which("helm")) and _is_recent(own):
@@ -78,7 +81,7 @@ def isolated_environment() -> dict[str, str]:
 
 
 def run_helm(words: Sequence[str], settings: Mapping[str, str] | None = None, mirror: str = "", authorities: str = "") -> bytes:
-    """Its output. `settings` are environment variables. Raises KubernetesError."""
+    """Run Helm and return its output. `settings` are environment variables. Raises KubernetesError."""
     return run_program([find_helm(mirror, authorities), *words], {**isolated_environment(), **(settings or {})})
 
 

@@ -18,20 +18,20 @@ class _Rule:
     negated: bool
 
     def ignores(self, path: str, *, folder: bool) -> bool:
-        """Unlike in Git, `!` brings nothing back: it ignores everything else."""
+        """Return whether this rule ignores `path`. Unlike in Git, `!` re-includes nothing: it ignores everything else."""
         matches = bool(self.pattern.fullmatch(path if self.whole_path else path.rpartition("/")[2]))
         return (matches and (folder or not self.folders_only)) != self.negated
 
 
 class IgnoreRules:
-    """The rules of a `.helmignore`. An invalid one is left to Helm, which refuses the chart."""
+    """The rules of a `.helmignore`. An invalid rule is skipped and left to Helm, which refuses the chart."""
 
     def __init__(self, text: bytes) -> None:
         lines = [line.strip() for line in text.decode("utf-8-sig", errors="surrogateescape").split("\n")]
         self._rules = [rule for line in (*lines, _DEFAULT) if line and line[0] != "#" and (rule := _parse_rule(line))]
 
     def ignores(self, path: str, *, folder: bool) -> bool:
-        """`path` begins at the chart's folder."""
+        """Return whether any rule ignores `path`, which is relative to the chart's directory."""
         return any(rule.ignores(path, folder=folder) for rule in self._rules)
 
 

@@ -19,7 +19,10 @@ _MUCH = 2000  # characters of what a program says
 
 
 def run_program(command: Sequence[str], env: Mapping[str, str] | None = None) -> bytes:
-    """Its output. Raises KubernetesError (`kube/render`) with its messages, which name files and lines."""
+    """Run a program and return its output.
+
+    Raises KubernetesError (`kube/render`) with the program's messages, which name files and lines.
+    """
     log.debug("running %s", " ".join(command[:3]))
     seconds = stretched(SECONDS)
     try:

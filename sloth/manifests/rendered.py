@@ -42,7 +42,7 @@ class Chart:
 
 
 def capabilities(client: Client) -> Capabilities:
-    """Version and kinds of a cluster. Raises ApiError."""
+    """Read the cluster's version and kinds. Raises ApiError."""
     from sloth.kube.wire import Request, loads, ok
 
     request = Request("GET", "/version", what="get /version")
@@ -53,7 +53,7 @@ def capabilities(client: Client) -> Capabilities:
 
 
 def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
-    """Render a kustomization, also one with `helmCharts`; `mirror` may have Helm. Raises KubernetesError."""
+    """Render a kustomization, which may use `helmCharts`. Helm may be downloaded from `mirror`. Raises KubernetesError."""
     from sloth.manifests.helm import find_helm, isolated_environment
     from sloth.manifests.programs import run_program
     from sloth.model.program_output import quote_output
@@ -78,7 +78,7 @@ def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
 
 
 def helm(chart: Chart) -> tuple[str, bytes]:
-    """Render a chart with its definitions, without tests; hooks are left out and named. Raises KubernetesError."""
+    """Render a chart with its CRDs and without tests. Hooks are left out with a warning. Raises KubernetesError."""
     from sloth.catalogue.hooks import events_of, name_hooks
     from sloth.manifests.chart_files import read_objects
     from sloth.manifests.helm import dry_run

@@ -23,7 +23,7 @@ _SUBMODULE = "160000"  # its mode in Git's index
 
 
 def clone(spec: AddonSpec, folder: Path) -> None:
-    """Without submodules. Raises KubernetesError."""
+    """Check out the addon's `ref` into `folder`, without submodules. Raises KubernetesError."""
     folder.mkdir()
     _git(spec, folder, "init", "--quiet")
     _git(spec, folder, "remote", "add", "--", "origin", spec.git)  # relative URLs of submodules begin there
@@ -41,7 +41,7 @@ def _has_ref(spec: AddonSpec, folder: Path) -> bool:
 
 
 def submodules(spec: AddonSpec, folder: Path) -> Iterator[str]:
-    """Their paths. Raises KubernetesError."""
+    """Yield the paths of the repository's submodules. Raises KubernetesError."""
     if (folder / ".gitmodules").is_file():
         for line in _git(spec, folder, "ls-files", "--stage", "-z").split("\0"):
             if line.startswith(_SUBMODULE):
@@ -49,13 +49,13 @@ def submodules(spec: AddonSpec, folder: Path) -> Iterator[str]:
 
 
 def overlaps(submodule: str, path: str) -> bool:
-    """Whether one is within the other."""
+    """Return whether either path contains the other."""
     one, other = PurePosixPath(submodule), PurePosixPath(path)
     return one.is_relative_to(other) or other.is_relative_to(one)
 
 
 def fetch_submodule(spec: AddonSpec, folder: Path, path: str) -> None:
-    """With its own submodules. Raises KubernetesError."""
+    """Fetch a submodule and its nested submodules. Raises KubernetesError."""
     _git(spec, folder, "submodule", "--quiet", "update", "--init", "--recursive", "--checkout", "--", path, part=path)
 
 

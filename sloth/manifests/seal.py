@@ -12,7 +12,7 @@ from sloth.model.secret import Secret
 
 
 class KeySeal:
-    """`redact_secrets.Seal` by this user's key, which is looked for when it is needed. `root`: sloth's folder."""
+    """Implements `redact_secrets.Seal` with the user's key, which is looked up when needed. `root` is sloth's directory."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
@@ -45,7 +45,9 @@ class KeySeal:
 
 
 class RecordSeal(KeySeal):
-    """For histories of addons: by a `seed` in the cluster's record, so that they outlive a change of the passphrase.
+    """Encrypts addon histories with a `seed` from the cluster's record, so that they survive a change of passphrase.
+
+    Also decrypts data that earlier versions encrypted with the user's key.
 
     It also opens what was sealed with the user's key, as earlier versions did.
     """

@@ -15,13 +15,13 @@ _WRITING = threading.Lock()  # addons are rendered side by side
 
 @dataclass(frozen=True)
 class SourcePins:
-    """`write`: whether new pins are added; plans only compare."""
+    """Checks downloaded sources against the lock file. New pins are added only if `write` is set; plans only compare."""
 
     path: Path | None = None
     write: bool = False
 
     def check(self, address: str, version: str, folder: Path) -> None:
-        """`folder` has what was downloaded for that version. Raises StateError."""
+        """Compare the download of this version in `folder` with its pin. Raises StateError."""
         from sloth.artifacts.lock import read_lock
 
         if self.path is None or not _RELEASE.fullmatch(version):
@@ -40,7 +40,7 @@ def without_login(text: str) -> str:
 
 
 def _digest(folder: Path) -> str:
-    """Of names and content, without Git's own files."""
+    """Hash the names and content of the files in a directory, except Git's own files."""
     whole = hashlib.sha256()
     for path in sorted(folder.rglob("*")):
         name, link = path.relative_to(folder), path.is_symlink()

@@ -103,7 +103,7 @@ def _is_manifest(path: Path) -> None:
 
 
 def _folder(path: Path, *, below: bool) -> Iterator[Text]:
-    """All manifests in a folder, recursively and sorted; without hidden files and linked folders."""
+    """Yield the manifests in a directory, sorted, and recursively if `below`. Skips hidden files and linked directories."""
     for name in _OTHERS:
         if (path / name).is_file():
             _is_manifest(path / name)
@@ -119,7 +119,7 @@ def _folder(path: Path, *, below: bool) -> Iterator[Text]:
 
 
 def read_limited(path: Path) -> bytes:
-    """Read a file of at most `MAX_BYTES`. Raises UsageError for a larger one, OSError."""
+    """Read a file of at most `MAX_BYTES`. Raises UsageError if the file is larger, or OSError."""
     with path.open("rb") as stream:  # a pipe or a device has no size to ask for
         if os.fstat(stream.fileno()).st_size > MAX_BYTES or len(text := stream.read(MAX_BYTES + 1)) > MAX_BYTES:
             raise too_large(str(path))

@@ -26,7 +26,7 @@ _MAX_FILE_BYTES = 256 << 10  # together; a revision stores them again, encrypted
 def read_template_source(
     entry: AddonSpec, locate: Locate, reveal: Callable[[Mapping[str, Any]], str], may_restore: Callable[[str], bool]
 ) -> Source:
-    """Return its objects, without the secrets that this computer lacks. Raises ConfigError."""
+    """Render the entry's template into objects, without the secrets that this computer lacks. Raises ConfigError."""
     env_file = _find_file(entry, entry.env_file, locate) if entry.env_file else None
     variables: dict[str, str | SlothError] = {}
     if isinstance(env_file, Path):
@@ -92,7 +92,7 @@ def _find_file(entry: AddonSpec, name: str, locate: Locate) -> Path | SlothError
 
 
 def _read_files(entry: AddonSpec, locate: Locate) -> dict[str, bytes | SlothError]:
-    """Raises ConfigError for a file that exists, and cannot be used."""
+    """Read the entry's `files`; a missing file maps to its error. Raises ConfigError if a file exists but is unusable."""
     found: dict[str, bytes | SlothError] = {}
     room = _MAX_FILE_BYTES
     for target, name in entry.config_files.items():

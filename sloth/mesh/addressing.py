@@ -1,4 +1,4 @@
-"""Free addresses of the mesh and of pods, lowest first. Pure functions, linear in the number of nodes."""
+"""Finds free mesh addresses and pod networks, lowest first. Pure functions, linear in the number of nodes."""
 
 from __future__ import annotations
 
@@ -39,6 +39,6 @@ def inside(address: str, cidr: str) -> bool:
 
 
 def free_ranges(taken: Sequence[IPv4Network]) -> Iterator[IPv4Network]:
-    """Networks /16 from 10.142.0.0 on: far from the defaults of sloth, Kubernetes and clouds."""
+    """Yield the free /16 networks from 10.142.0.0 on, which are far from the defaults of sloth, Kubernetes and clouds."""
     networks = (IPv4Network(f"10.{number}.0.0/16") for number in range(142, 240))
     return (each for each in networks if not any(each.overlaps(other) for other in taken))

@@ -34,12 +34,12 @@ class Client:
 
 
 def client_range(mesh: str) -> IPv4Network:
-    """The end of the mesh's range; nodes get their addresses from its start."""
+    """Return the clients' network, which is the end of the mesh's range. Nodes get their addresses from the start."""
     return IPv4Network((int(IPv4Network(mesh, strict=False)[-1]), PREFIX), strict=False)
 
 
 def client_address(mesh: str, public_key: str) -> IPv4Address:
-    """It follows from the key, so that it is known before `up`, and no other client's coming or going moves it."""
+    """Derive a client's address from its key, so that it is known before `up` and does not depend on other clients."""
     return client_range(mesh)[1 + int.from_bytes(hashlib.sha256(public_key.encode()).digest()[:8]) % 254]
 
 
@@ -116,7 +116,7 @@ def check_clients(spec: ClusterSpec, record: Record) -> None:
 
 
 def client_peers(spec: ClusterSpec) -> str:
-    """All clients, for `wg` on an entry node."""
+    """Render the `[Peer]` sections of all clients, for `wg` on an entry node."""
     keys = (client.public_key for client in spec.mesh.clients)
     return "".join(f"[Peer]\nPublicKey = {key}\nAllowedIPs = {client_address(spec.mesh.cidr, key)}/32\n" for key in keys)
 
@@ -134,6 +134,9 @@ def client_file(cluster: Cluster, client: ClientSpec, private_key: str, entry: N
 
 
 def _routes(spec: ClusterSpec, reach: Sequence[str]) -> list[str]:
-    """`api` takes the whole mesh, so that the file outlives changes of the control plane. The entry node enforces `reach`."""
+    """Return the networks that a client routes into the mesh.
+
+    `api` takes the whole mesh, so that the file survives changes of the control plane. The entry node enforces `reach`.
+    """
     ranges = {"api": spec.mesh.cidr, "nodes": spec.mesh.cidr, "pods": spec.network.pods, "services": spec.network.services}
     return sorted({ranges[each] for each in reach})

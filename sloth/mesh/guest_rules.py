@@ -20,7 +20,7 @@ _NODE = "& 0.0.0.255 == { 0.0.0.0, 0.0.0.1, 0.0.0.255 }"  # a node's own address
 
 
 def rules(node: Node, cluster: Cluster, links: Sequence[Link]) -> str:
-    """Input for `nft -f` that replaces the table in one transaction."""
+    """Render the input for `nft -f` that replaces the guest table in one transaction."""
     dev = f'"{layout_of(cluster.record).interface}"'
     services = IPv4Network(cluster.spec.network.services)
     transit = transit_range(cluster.spec.name, cluster.spec.network.services)
@@ -52,13 +52,13 @@ def rules(node: Node, cluster: Cluster, links: Sequence[Link]) -> str:
 
 
 def guard(node: Node, cluster: Cluster, links: Sequence[Link]) -> str:
-    """The filter once more, in a table that lasts as long as the process that loads it: `nft flush ruleset` skips those."""
+    """Render a second copy of the filter in a table owned by the process that loads it, which `nft flush ruleset` skips."""
     head = f"table {GUARD} {{\n  flags owner\n"
     return f"{head}}}\ndelete table {GUARD}\n{head}{_filter(node, cluster, links)}}}\n"
 
 
 def _filter(node: Node, cluster: Cluster, links: Sequence[Link]) -> str:
-    """After kube-proxy, so that both are known: the address that was called, and where it leads."""
+    """Render the filter chains. They run after kube-proxy, so that the original and the final destination are both known."""
     arrive = (f'iifname "{layout_of(cluster.record).interface}" {each} goto guest' for each in _guests(cluster))
     return _chain("guest", "", _admitted(node, cluster, links)) + _chain("arrive", "filter hook prerouting priority -90", arrive)
 
@@ -73,7 +73,10 @@ def _set(values: Iterable[object]) -> str:
 
 
 def _guests(cluster: Cluster) -> Iterator[str]:
-    """Whoever is not a node or a pod of this cluster. So a peer that has just left the spec is never taken for one."""
+    """Yield matches for every source that is not a node or pod of this cluster.
+
+    A peer that has just left the spec is thus never mistaken for a node or pod.
+    """
     spec = cluster.spec
     yield f"ip saddr != {_set([spec.mesh.cidr, spec.network.pods])}"
     clients = client_range(spec.mesh.cidr)
@@ -82,7 +85,7 @@ def _guests(cluster: Cluster) -> Iterator[str]:
 
 
 def _sources(node: Node, cluster: Cluster, links: Sequence[Link]) -> Iterator[str]:
-    """Before the masquerading of the pod network, which leaves a translated connection alone."""
+    """Yield the source NAT rules. They run before the pod network's masquerading, which skips translated connections."""
     own = transit_pair(cluster.spec.name, node.name)
     for link in links:
         if link.spec.services_as:

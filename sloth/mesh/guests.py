@@ -1,4 +1,4 @@
-"""Guests of the mesh are peers that are not nodes: linked clusters and clients. Steps that set them up on a node."""
+"""Builds the steps that set up guests on a node. Guests are mesh peers that are not nodes: linked clusters and clients."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ UNIT = Unit(name="sloth-guests", reads=_FILES, binary="/usr/sbin/nft", reload=Tr
 
 
 def guest_files(node: Node, cluster: Cluster, links: Sequence[Link]) -> dict[str, str]:
-    """Path -> text; empty if the node has no guests."""
+    """Map the path of each guest configuration file to its text. Empty if the node has no guests."""
     spec = cluster.spec
     clients = client_peers(spec) if spec.mesh.clients and node in entry_nodes(cluster) else ""
     if not links and not clients:
@@ -49,14 +49,17 @@ def _link_settings(node: Node, link: Link) -> Iterator[str]:
 
 
 def _query(name: str) -> str:
-    """A DNS query for the name's address (RFC 1035, 4.1), as a format for printf(1). Nodes have no program that asks."""
+    """Encode a DNS query for the name's address (RFC 1035, 4.1) as a printf(1) format, since nodes have no DNS client."""
     labels = b"".join(bytes([len(label)]) + label.encode() for label in [*name.split("."), ""])
     message = b"\x53\x4c\x01\x00\x00\x01" + bytes(6) + labels + b"\x00\x01\x00\x01"
     return "".join(chr(byte) if chr(byte).islower() and byte < 128 else f"\\{byte:03o}" for byte in message)
 
 
 def install(wanted: dict[str, str]) -> list[Step]:
-    """Other files take effect by a reload, which interrupts no connection; another script needs a restart."""
+    """Return the steps that install the guest script and the `wanted` files.
+
+    Changed files need only a reload, which interrupts no connection; a changed script needs a restart.
+    """
     script = files("sloth.templates").joinpath("mesh", "sloth-guests").read_text(encoding="utf-8")
     script = script.replace("@FORWARDING@", HOSTING.text("forwarding.sh"))
     return [

@@ -38,25 +38,25 @@ def _text(name: str) -> str:
 
 
 def managed_files(layout: Layout) -> tuple[str, ...]:
-    """Files whose manual changes the stamp must detect."""
+    """Return the paths of the files whose manual changes the node's stamp must detect."""
     return (SCRIPT, UNIT, WATCHER, WATCHER_UNIT, layout.settings, layout.private_key)
 
 
 def host_paths(layout: Layout) -> tuple[str, ...]:
-    """All that the mesh writes on a host."""
+    """Return all paths that the mesh writes on a host."""
     files = (layout.settings, layout.private_key, layout.public_key, layout.peers, layout.incoming)
     return (SCRIPT, UNIT, WATCHER, WATCHER_UNIT, *_STATE, *((layout.folder,) if layout == OWN else files))
 
 
 def _build_watcher(prefers_private: bool) -> str:
-    """Return the watcher's text. Only hosts with a private address get the part for it, so that no other node changes."""
+    """Return the watcher script. Only hosts with a private address get the `prefer-private` part, so no other node changes."""
     functions, _, start = _text("sloth-mesh-watch").rstrip("\n").rpartition("\n")
     parts = ["reset-connections", "prefer-private"] if prefers_private else ["reset-connections"]
     return "\n".join([functions, *map(_text, parts), start, ""])
 
 
 def setup(settings: str, layout: Layout, *, prefers_private: bool = False) -> list[Step]:
-    """Everything that does not depend on peers. `settings` is the node's configuration file."""
+    """Return the setup steps that do not depend on peers. `settings` is the text of the node's configuration file."""
     return [
         install_packages("install the WireGuard tools", _TOOLS | _FOR_WAYS, more=f"{HAS_WIREGUARD} || echo wireguard-go"),
         _key(layout),
@@ -88,12 +88,15 @@ def _key(layout: Layout) -> Do:
 
 
 def read_key(node: str, layout: Layout) -> Ask:
-    """The node's public key; in a rehearsal a placeholder if there is none yet."""
+    """Return the step that reads the node's public key. A dry run yields a placeholder if the node has no key yet."""
     return Ask(title="read the node's public mesh key", run=f"cat {layout.public_key}", expected=f"<key of {node}>")
 
 
 def read_peers(layout: Layout, *, unless: str = "", only: Iterable[str] = ("*",)) -> Ask:
-    """List the digest of each peer's file. While the fact `mesh.files` is still `unless`: UNCHANGED, then `only` those."""
+    """Return the step that lists the digest of each peer file.
+
+    If the fact `mesh.files` still equals `unless`, the step prints UNCHANGED and lists just the peers in `only`.
+    """
     run = f"sha256sum {layout.peers}/*.conf {layout.incoming} 2>/dev/null"
     if unless:
         same = f"cat {layout.settings} {layout.peers}/*.conf | sha256sum | grep -qxF -e {quote(f'{unless}  -')}"
@@ -120,7 +123,7 @@ def all_peers(wanted: Callable[[], Mapping[str, str]], layout: Layout) -> list[S
 
 
 def changed_peers(wanted: Mapping[str, str], have: Mapping[str, str], layout: Layout) -> list[Step]:
-    """Steps that change the node's peer files (name -> SHA-256) to these."""
+    """Return the steps that change the node's peer files from `have` (name -> SHA-256) to `wanted` (name -> text)."""
     new = find_differing(wanted, have)
     gone = [name for name in have if name not in wanted]
     # A pending text must be replaced: the node would take it in last, with peers that have left since.
@@ -181,7 +184,7 @@ def parse_peers(output: str) -> dict[str, str]:
 
 
 def stop(layout: Layout) -> Do:
-    """Take the mesh out of the kernel. An interface of that name with another key is not ours."""
+    """Return the step that removes the mesh from the kernel. An interface with the same name but another key is left alone."""
     return Do(
         title="stop the mesh",
         run=f"systemctl stop sloth-mesh 2>/dev/null; if {_is_ours(layout)}; then ip link delete {layout.interface}; fi; "

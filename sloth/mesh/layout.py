@@ -1,4 +1,4 @@
-"""Where a cluster's mesh lives on its nodes. `templates/mesh/sloth-mesh` knows both places."""
+"""Defines the mesh's interface name and file paths on the nodes. `templates/mesh/sloth-mesh` knows both layouts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.model.record import Record
 
 @dataclass(frozen=True, kw_only=True)
 class Layout:
-    """The interface and the folder of its files."""
+    """The name of the mesh interface, and the directory of its files."""
 
     interface: str
     folder: str

@@ -1,4 +1,4 @@
-"""Names of linked clusters' Services: blocks for CoreDNS, and the object of each distribution that takes them. Pure functions."""
+"""Builds the CoreDNS blocks that resolve linked clusters' Services, and each distribution's object for them. Pure functions."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ Object = dict[str, Any]
 
 
 def server_blocks(spec: ClusterSpec, links: Sequence[Link]) -> str:
-    """One server for each cluster, on a port of its own, and one that asks them in turn: first this cluster. "" without links."""
+    """Render one CoreDNS server per cluster, each on its own port, and one that queries them in order. This cluster comes first.
+
+    Return "" if there are no links.
+    """
     if not links:
         return ""
     domain = spec.network.dns_domain
@@ -39,7 +42,7 @@ def server_blocks(spec: ClusterSpec, links: Sequence[Link]) -> str:
 
 
 def _member(link: Link, domain: str) -> tuple[str, str, list[str]]:
-    """The cluster's name, the zone in which its Services are looked up, and the plugins that do so."""
+    """Return a linked cluster's name, the zone in which its Services are looked up, and the CoreDNS plugins for the lookup."""
     if not link.spec.services_as:  # failing fast keeps a cluster that is down from hiding those after it
         return (
             link.name,
@@ -78,7 +81,10 @@ def _in_custom(data: Object, blocks: str) -> Object:
 
 
 def _in_chart(spec: Object, blocks: str) -> Object:
-    """The chart mounts `zoneFiles` beside the Corefile, and writes each key of `extraConfig` as a line above its servers."""
+    """Put the blocks into the CoreDNS chart's values.
+
+    The chart mounts `zoneFiles` beside the Corefile, and writes each key of `extraConfig` as a line above its servers.
+    """
     old = yaml.safe_load(spec.get("valuesContent") or "") or {}
     line = f"import /etc/coredns/{_FILE}"
     zone_files = [each for each in old.get("zoneFiles") or [] if each.get("filename") != _FILE]

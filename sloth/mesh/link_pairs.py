@@ -1,4 +1,4 @@
-"""Judges the pairs of a link, for `up`, `health` and `mesh status`. Pure functions."""
+"""Evaluates the connectivity of a link's node pairs, for `up`, `health` and `mesh status`. Pure functions."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class LinkState:
 
 
 def find_obstacle(machine: Machine, link: Link, peer: LinkedNode) -> str:
-    """Say why a pair may have no way; "" if it should have one. Only a test shows whether private networks are connected."""
+    """Explain why a pair may have no route, or return "". Only a test shows whether private networks are connected."""
     if link.name in machine.link_addresses:
         return ""
     if peer.endpoint and not can_send(machine, peer.endpoint):
@@ -54,7 +54,7 @@ def find_obstacle(machine: Machine, link: Link, peer: LinkedNode) -> str:
 
 
 def judge_link(link: Link, machines: Mapping[str, Machine], admitted: Mapping[str, Admitted | None]) -> LinkState:
-    """Sum up a link. `admitted` has every node of this cluster, with None for those that were not asked."""
+    """Summarize a link's connectivity. `admitted` maps every node of this cluster to its guests, or to None if not queried."""
     peers = {peer.public_key: peer for peer in link.other.nodes}
     connected = 0
     bad: list[BadPair] = []
@@ -87,12 +87,12 @@ def judge_link(link: Link, machines: Mapping[str, Machine], admitted: Mapping[st
 
 
 def needs_all_pairs(link: Link) -> bool:
-    """Whether pods call pods. With `servicesAs`, a node needs only one node of the other side."""
+    """Return whether the link connects pods directly. With `servicesAs`, a node needs only one node of the other cluster."""
     return not link.spec.services_as
 
 
 def name_pairs(link: Link, pairs: Sequence[tuple[str, str]]) -> str:
-    """`a and west/b; a and west/c; 7 more pairs`."""
+    """Format node pairs for a message, such as `a and west/b; a and west/c; 7 more pairs`."""
     names = [f"{node} and {link.name}/{peer}" for node, peer in pairs[:_NAMED]]
     if len(pairs) > _NAMED:
         names.append(pluralize(len(pairs) - _NAMED, "more pair"))

@@ -67,12 +67,12 @@ class Link:
 
     @property
     def ranges(self) -> list[IPv4Network]:
-        """What the link takes of this cluster's address space."""
+        """The ranges that the link occupies in this cluster's address space."""
         texts = [self.spec.services_as] if self.spec.services_as else [self.other.pods, self.other.services]
         return [IPv4Network(text) for text in texts]
 
     def aliases(self) -> dict[str, IPv4Address]:
-        """`NAME.NAMESPACE` -> its address in `servicesAs`. By hash, so that a longer list seldom moves one."""
+        """Map each `NAME.NAMESPACE` to its address in `servicesAs`. Hashing means that a new Service rarely moves another."""
         found: dict[str, IPv4Address] = {}
         for service in self.spec.services:
             network = IPv4Network(self.spec.services_as)
@@ -82,7 +82,7 @@ class Link:
         return found
 
     def peers(self, node: Node) -> str:
-        """Every node of the other cluster, for `wg`. The node itself gives the Service range to one of them."""
+        """Render a `wg` peer for each node of the other cluster. `node` itself assigns the Service range to one peer."""
         # The public address of an existing host may be that of its router.
         is_open = is_public(node.machine.address) and not node.machine.existing
         kept = "" if is_open else f"PersistentKeepalive = {KEEPALIVE}\n"
@@ -94,7 +94,10 @@ class Link:
         return f"[Peer]\nPublicKey = {peer.public_key}\nAllowedIPs = {transit_pair(self.name, peer.name)}{pods}\n{endpoint}"
 
     def candidates(self, node: Node) -> list[IPv4Address]:
-        """Who may take this node's calls to Services: first those with an endpoint, in another order for each node."""
+        """List the peers that may carry this node's traffic to Services.
+
+        Peers with an endpoint come first, in a different order for each node.
+        """
         ordered = sorted(self.other.nodes, key=lambda peer: (not peer.endpoint, _number(node.name, peer.name)))
         return [transit_pair(self.name, peer.name)[0] for peer in ordered[:CANDIDATES]]
 
@@ -144,7 +147,7 @@ def _host_addresses(hosts: Iterable[Machine]) -> Iterator[str]:
 
 
 def _identities(spec: ClusterSpec, record: Record, links: Sequence[Link]) -> Iterator[tuple[object, str]]:
-    """Values that only one may have, each with its owner."""
+    """Yield the keys, transit addresses and Service ranges that must be unique, each with its owner."""
     own = {lease.name: record.node(lease.name).mesh_public_key for lease in record.leases}
     for cluster, keys in [(spec.name, own), *((link.name, link.other.keys) for link in links)]:
         for name, key in keys.items():

@@ -1,4 +1,4 @@
-"""Describes a cluster for those that link to it, and reads such a description from a file."""
+"""Describes a cluster for the clusters that link to it, and reads such a description from a file."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _KEY = re.compile(r"[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=")
 
 
 def describe(spec: ClusterSpec, record: Record, machines: Iterable[Machine], *, seen_from: str = "") -> LinkedCluster:
-    """The nodes that have a key, with their endpoints for the cluster `seen_from`."""
+    """Describe the cluster and its nodes that have a key, with their endpoints as seen from the cluster `seen_from`."""
     endpoints = {machine.name: outer_endpoint(machine, spec.mesh.port, seen_from) for machine in machines}
     nodes = [
         LinkedNode(name=lease.name, public_key=key, pods=lease.pod_cidr, endpoint=endpoints.get(lease.name, ""))
@@ -39,7 +39,7 @@ def describe(spec: ClusterSpec, record: Record, machines: Iterable[Machine], *, 
 
 
 def outer_endpoint(machine: Machine, port: int, seen_from: str = "") -> str:
-    """`HOST:PORT` to try from outside the cluster; "" if there is none. A provider's private network is the cluster's own."""
+    """Return the `HOST:PORT` to try from outside the cluster, or "". A provider's private network serves only its cluster."""
     if near := machine.link_addresses.get(seen_from):
         return f"{near}:{port}"
     inside = is_local(machine.address) or is_private(machine.address)
@@ -78,7 +78,7 @@ def unusable(name: str, where: str, why: str) -> ConfigError:
 
 
 def _check(found: LinkedCluster, name: str) -> None:
-    """Raises ValueError, TypeError."""
+    """Validate every field of an export. Raises ValueError or TypeError."""
     if found.name != name:
         raise ValueError(f"it describes the cluster {found.name!r}")
     pods = _network(found.pods, 8, 24)

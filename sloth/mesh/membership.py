@@ -1,4 +1,4 @@
-"""Finds what nodes that come or go change in the mesh, without rendering and comparing the files of all other pairs.
+"""Finds the mesh changes that joining or leaving nodes cause, without rendering and comparing the files of all other pairs.
 
 A pair's files depend only on the inputs of its two nodes. Each node notes the digest of the view from which its files were made,
 and that of its own inputs in that view. So two nodes that have noted the same view, and whose own inputs are still the same, have
@@ -21,7 +21,7 @@ _SEPARATOR = "_"  # the note is one word
 
 @dataclass(frozen=True, kw_only=True)
 class PeerChanges:
-    """All that may be wrong in the files of a group's nodes."""
+    """The peer files that may be outdated on the nodes of a group."""
 
     others: Sequence[Node]  # today's peers outside the group
     doubtful: Sequence[str]  # those of them that are not new, such as unreachable ones: their files must be compared
@@ -30,21 +30,21 @@ class PeerChanges:
 
 @dataclass(frozen=True)
 class Group:
-    """The nodes that have the files of one earlier view, and whose own inputs are as they were in it."""
+    """The nodes that have the peer files of the same earlier mesh view, and whose own inputs have not changed since."""
 
     nodes: list[Node] = field(default_factory=list)
     updated: set[str] = field(default_factory=set)  # such nodes that have got the files of their next view
 
 
 def build_note(node: Node, view: MeshView, former: str = "") -> str:
-    """Return what the node is to report as the fact `mesh.inputs` while it has the files of this view."""
+    """Return the value that the node reports as the fact `mesh.inputs` while it has the files of this mesh view."""
     own = view.digest_node(node)
     earlier, earlier_own, _ = _parse_note(former)
     return _SEPARATOR.join([view.digest, own, earlier if earlier_own == own else ""])
 
 
 def get_noted_view(note: str) -> str:
-    """Return the digest of the view in a note."""
+    """Return the digest of the mesh view from a value of the fact `mesh.inputs`."""
     return _parse_note(note)[0]
 
 
@@ -53,7 +53,7 @@ def _parse_note(note: str) -> list[str]:
 
 
 def group_outdated(view: MeshView, notes: Mapping[str, str]) -> list[Group]:
-    """Group nodes by the earlier view that they have noted."""
+    """Group the outdated nodes by the earlier mesh view from which their files were rendered."""
     groups: defaultdict[str, Group] = defaultdict(Group)
     for node in view.nodes:
         noted, own, before = _parse_note(notes.get(node.name, ""))

@@ -1,4 +1,4 @@
-"""Takes pairs off a private network that the spec no longer gives them. Pure functions."""
+"""Moves node pairs off a private network that the spec no longer gives them. Pure functions."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ATTEMPTS = 20
 
 
 def leave_private_ways(node: Node, view: MeshView, facts: Facts) -> Do | None:
-    """Return the step that moves the node's peers off the private ways that its files had; None if no such way went.
+    """Return the step that moves the node's peers off their former private routes, or None if no such route was removed.
 
     New files are not enough: WireGuard answers to where the last packet came from, so one packet on the old way brings a busy
     pair back there. It would then fall silent on the day when that network is taken down.

@@ -77,7 +77,10 @@ def parse(text: str) -> Report:
 
 
 def fault(one: End, other: End, *, port: int, note: str = "") -> SlothError:
-    """The error for a pair if at least one end got no full-size answer. `note` is added if it is silent."""
+    """Return the error for a pair in which at least one end got no full-size response.
+
+    `note` is added to the detail if the pair is unreachable even for small packets.
+    """
     cause, hint = _cause(one, other, port)
     ends = ((one, other), (other, one))
     evidence = [f"{end.name} of {peer.name}: {end.seen.words}" for end, peer in ends if end.seen and end.seen.verdict != "ok"]
@@ -116,12 +119,15 @@ def _cause(one: End, other: End, port: int) -> tuple[str, str]:
 
 
 def advise_endpoint(node: str, address: str, port: int) -> str:
-    """Say how to give a host's IP address to its peers. Unlike a new `address`, that leaves its login and host key alone."""
+    """Return the hint on giving a host's IP address to its peers.
+
+    Unlike a new `address`, an endpoint leaves the host's login and host key unchanged.
+    """
     return f'add `endpoints: ["{bracketed(address) or "IP-ADDRESS"}:{port}"]` to the host of {node} in the spec, then `sloth up`'
 
 
 def _silence(one: End, other: End, port: int) -> tuple[str, str]:
-    """Whose packets are lost, from what each end received during the test."""
+    """Return the cause and a hint for lost packets, based on what each end received during the test."""
     heard = {end.name: bool(end.seen and end.seen.received) for end in (one, other)}
     if heard[one.name] and heard[other.name]:
         return (

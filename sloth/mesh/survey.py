@@ -1,4 +1,4 @@
-"""Asks a node for its own addresses, its keepalives, and its peers that are not nodes. Reads the answer."""
+"""Queries a node for its own addresses, its keepalives and its peers that are not nodes, and parses the output."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Admitted:
 
 
 def read_admitted(fact: Facts) -> Admitted | None:
-    """Return the node's guests; None if it has not listed them."""
+    """Return the node's guests, or None if the node has not listed them."""
     count = fact.get("guests.linked_count")
     if not count.isdigit():
         return None

@@ -20,14 +20,14 @@ HOST_PATHS = (UNIT.path, SETTINGS, SCRIPT)
 
 
 def find_members(view: MeshView, networks: Sequence[str]) -> dict[str, TrustedAddress]:
-    """Map the nodes on these networks to their addresses. A cloud's machine is on none, even if its range is the same."""
+    """Map the nodes on `networks` to their addresses there. A cloud machine never counts, even if its range is the same."""
     hosts = {node.name: node.machine for node in view.nodes if node.machine.existing and view.keys.get(node.name)}
     found = {name: find_trusted_address(networks, host.private_address, host.address) for name, host in hosts.items()}
     return {name: address for name, address in found.items() if address}
 
 
 def list_trusted_steps(node: Node, view: MeshView, members: Mapping[str, TrustedAddress]) -> list[Step]:
-    """List the steps that give the node its neighbours; none if it has none."""
+    """Return the steps that configure the node's neighbours on its trusted network, or no steps if it has no neighbours."""
     own = members.get(node.name)
     if not own:
         return []
@@ -45,7 +45,7 @@ def list_trusted_steps(node: Node, view: MeshView, members: Mapping[str, Trusted
 
 
 def remove_trusted(stamp_path: str) -> Do:
-    """Undo `list_trusted_steps`. The script goes last: it tells the next run that something is left."""
+    """Undo `list_trusted_steps`. The script is deleted last, because it tells the next run that the cleanup is unfinished."""
     stop = f"[ ! -e {UNIT.path} ] || systemctl disable -q --now {UNIT.name}"
     paths = " ".join((stamp_path, UNIT.loaded, *HOST_PATHS))
     return Do(

@@ -1,4 +1,4 @@
-"""The ways from one node to another: its own endpoints, and relays. Pure functions."""
+"""Finds the routes from one node to another: through the peer's own endpoints, or through relays. Pure functions."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def endpoint(peer: Node, *, seen_from: Node) -> str:
 
 
 def has_private_address(machine: Machine) -> bool:
-    """Whether it is an existing host with a `privateAddress`. No provider vouches for who else is on that network."""
+    """Return whether the machine is an existing host with a `privateAddress`.
+
+    No provider guarantees who else is on that network.
+    """
     return machine.existing and bool(machine.private_address) and not machine.network
 
 
@@ -80,18 +83,24 @@ def is_name(way: str) -> bool:
 
 
 def surely_reachable(node: Node, peer: Node) -> bool:
-    """A name, or a private address outside a network that both are known to share, may be behind NAT."""
+    """Return whether `peer` can certainly reach `node`.
+
+    A DNS name may be behind NAT, and so may a private address outside a network that both are known to share.
+    """
     here = node.machine
     return bool(endpoint(node, seen_from=peer)) if here.network else is_public(here.address)
 
 
 def sends_keepalives(node: Node, peer: Node) -> bool:
-    """Whether the node may be behind NAT. The address of an existing host tells nothing: it may be its router's."""
+    """Return whether the node sends keepalives because it may be behind NAT.
+
+    The address of an existing host proves nothing: it may be the router's.
+    """
     return node.machine.existing or not surely_reachable(node, peer)
 
 
 def obstacle(one: Node, other: Node) -> str:
-    """Why a pair may have no direct way; "" if it should have one."""
+    """Explain why a pair may have no direct route, or return "" if it should have one."""
     if not _versions(one.machine) & _versions(other.machine):
         return "they have no IP version in common"
     if one.machine.endpoints or other.machine.endpoints:
@@ -104,12 +113,15 @@ def obstacle(one: Node, other: Node) -> str:
 
 
 def relays_between(one: str, other: str, relays: Sequence[str]) -> Sequence[str]:
-    """Only relays that come before both ends, or a way could lead through itself."""
+    """Return the relays that a pair may use: only those listed before both ends, or a route could lead through itself."""
     return relays[: min((relays.index(name) for name in (one, other) if name in relays), default=len(relays))]
 
 
 def relay_ports(nodes: Iterable[Node], port: int) -> dict[str, int]:
-    """Node -> the port that stands for it at relays, inside the mesh. It follows from the mesh address, so it does not move."""
+    """Map each node to the port that represents it at relays, inside the mesh.
+
+    The port is derived from the mesh address, so it is stable.
+    """
     taken, ports = {port}, {}
     for number, name in sorted((int(IPv4Address(node.mesh_address)), node.name) for node in nodes):
         own = _FIRST_PORT + number % _PORTS
@@ -123,7 +135,7 @@ def relay_ports(nodes: Iterable[Node], port: int) -> dict[str, int]:
 def choose_relays(
     nodes: Sequence[Node], wanted: Sequence[str] | None, before: Sequence[str], facts: Mapping[str, Facts] = EMPTY
 ) -> tuple[str, ...]:
-    """The relays for `spec.mesh.relays`: names of pools and nodes, or None for `auto`, which keeps those from `before`."""
+    """Choose the relays. `wanted` is `spec.mesh.relays`: pool and node names, or None for `auto`, which keeps `before`."""
     if len(nodes) < 3:
         return ()
     if wanted is not None:
@@ -151,7 +163,7 @@ def choose_relays(
 
 
 def _count_signs_of_nat(machine: Machine, facts: Facts | None) -> int:
-    """Count the signs that only its SSH port is forwarded to it. The first relay must be one that all others can call."""
+    """Count the signs that only the SSH port is forwarded to the machine. All other nodes must reach the first relay."""
     if not machine.existing or machine.endpoints:
         return 0
     has_address = facts is not None and machine.address in facts.below("ip.").values()
@@ -207,7 +219,7 @@ def _parsed(address: str) -> IPv4Address | IPv6Address | None:
 
 @cache
 def is_local(address: str) -> bool:
-    """Whether only this machine can use it, such as a published port."""
+    """Return whether only this machine can use the address, such as the loopback address of a published port."""
     known = _parsed(address)
     return known is not None and (known.is_loopback or known.is_unspecified or known.is_link_local)
 

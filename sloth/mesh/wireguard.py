@@ -60,7 +60,10 @@ class MeshView:
 
     @cached_property
     def digest(self) -> str:
-        """Changes whenever a node's files do. Unlike the digests of all these, it costs time linear in the number of nodes."""
+        """A digest that changes whenever any node's files change.
+
+        Unlike hashing all files, it takes time linear in the number of nodes.
+        """
         machines = [_list_addresses(node) for node in self.nodes]
         tables = [sorted(each.items()) for each in (self.keys, self.narrow, self.rotations)]
         # Some real files stand for the seed, the settings, and the way in which this version of sloth writes them.
@@ -69,7 +72,7 @@ class MeshView:
         return hashlib.sha256(repr((machines, tables, list(self.relays), sample, *hosts)).encode()).hexdigest()
 
     def digest_node(self, node: Node) -> str:
-        """Digest all that a node contributes to the files of its pairs. Other nodes count only as relays."""
+        """Hash everything that a node contributes to the files of its pairs. Other nodes count only as relays."""
         name = node.name
         narrow = sorted(item for item in self.narrow.items() if name in item[0].split("|"))
         own = (_list_addresses(node), node.machine.existing, self.ports[name], self.rotations.get(name, 0), narrow)
@@ -102,7 +105,7 @@ def settings(node: Node, view: MeshView) -> str:
 
 
 def peer_files(node: Node, view: MeshView, only: Sequence[Node] | None = None) -> dict[str, str]:
-    """Peer name -> text of its file on `node`. Kept small: a cluster of 500 nodes has 250,000 of these."""
+    """Map each peer's name to the text of its file on `node`. The files are kept small: 500 nodes have 250,000 of them."""
     seed, own = view.seed.reveal().encode(), node.name
     peers = view.nodes if only is None else only
     return {peer.name: _peer_file(node, peer, view, seed) for peer in peers if view.keys.get(peer.name) and peer.name != own}
@@ -143,7 +146,7 @@ def _for_watcher(own: str, peer: str, ways: Sequence[str], private: str, view: M
 
 
 def preshared_key(seed: bytes, one: str, other: str, rotations: int = 0) -> str:
-    """The key of a pair, the same on both sides: n² keys need not be stored, and no node learns another pair's."""
+    """Derive a pair's key, the same on both sides. So n² keys need not be stored, and no node learns another pair's key."""
     text = f"{pair(one, other)}|{rotations}" if rotations else pair(one, other)
     # `hmac.digest` gives up the interpreter's lock for each key, which doubles the cost among many threads.
     return base64.b64encode(hmac.new(seed, text.encode(), "sha256").digest()).decode()
@@ -166,7 +169,7 @@ def join_files(peers: Mapping[str, str]) -> str:
 
 
 class Bundle(Secret):
-    """All peers of a node in one text for `Layout.incoming`; others are removed.
+    """All peers of a node as one text for `Layout.incoming`. Peers that are not in the text are removed from the node.
 
     Rendered when it is sent, so that a plan of hundreds of new nodes is fast.
     """

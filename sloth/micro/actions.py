@@ -1,4 +1,4 @@
-"""How the arguments and the answer of one method travel. The client writes what the server reads, both by this file."""
+"""Defines how a method's arguments and response are sent over HTTP. The client and the server both use this module."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ MARKERS = (Header, Query, Body, Form)
 
 
 class Request(NamedTuple):
-    """`target` is the path with the query, percent-encoded. `messages` is what a client sends into a stream."""
+    """An encoded call. `target` is the percent-encoded path with the query. `messages` is what a client sends to a stream."""
 
     target: str
     headers: dict[str, str]
@@ -99,11 +99,11 @@ class Action:
     has_error_body: bool = False
 
     def find(self, place: Place) -> Parameter | None:
-        """The first parameter that travels there."""
+        """Return the first parameter that is sent in this part of the request, or None."""
         return next((parameter for parameter in self.parameters if parameter.place == place), None)
 
     def to_request(self, args: tuple[Any, ...], kwargs: Mapping[str, Any], codec: Codec) -> Request:
-        """The request for a call. Raises TypeError as the method would, and Fault (422) for a value that cannot travel."""
+        """Build the request for a call. Raises TypeError as the method would, and Fault (422) for an unsendable value."""
         if kwargs or self.recipes or len(args) != len(self.parameters):
             given = self.signature.bind(*args, **kwargs).arguments
         else:
@@ -144,7 +144,10 @@ class Action:
         return read_parameters(self._in_head, places)
 
     def _refuse_misplaced_list(self, parameter: Parameter, query: Fields, headers: Mapping[str, str]) -> None:
-        """An absent list often means "all". FastAPI's callers send that of a DELETE as the body, and axios sends `ids[]=1`."""
+        """Refuse a list that was not sent as repeated query parameters, because an absent list often means "all".
+
+        FastAPI's callers send the list of a DELETE as the body, and axios sends `ids[]=1`.
+        """
         key = parameter.key
         has_body = headers.get("content-length", "0") != "0" or "transfer-encoding" in headers
         ignores_body = has_body and self.method == "DELETE" and not (self.body or self.form)
@@ -174,12 +177,12 @@ class Action:
 
     @cached_property
     def shape(self) -> Shape:
-        """Cuts an answer, or a message of a stream, to the declared type."""
+        """The function that reduces a response, or a message of a stream, to the declared type."""
         return (lambda _: None) if self.returns is type(None) else create_shape(self.returns)
 
     @cached_property
     def unreadable_field(self) -> str:
-        """A field of the answer that its own model would not read back, or nothing."""
+        """The name of a response field that the response's own model could not read back, or ""."""
         classes = map(find_class, walk_type(msgspec.inspect.type_info(self.returns)))
         return next((name for cls in classes for name in find_one_way_fields(cls)), "")
 

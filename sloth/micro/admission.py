@@ -1,4 +1,4 @@
-"""Which of a user's guards run, and what their results mean."""
+"""Collects the guards that a user has declared, and interprets their results."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def list_service_guards(service: object) -> list[Guard]:
 
 
 def fail_closed(guards: Sequence[Guard]) -> list[Guard]:
-    """Wrap guards so that each raises unless it clearly admits."""
+    """Wrap guards so that each raises unless it clearly allows the request."""
     return [partial(_ask, guard, _is_predicate(guard)) for guard in guards]
 
 
@@ -46,7 +46,9 @@ async def _ask(guard: Guard, is_predicate: bool, context: Context) -> None:
 
 
 def _is_predicate(guard: Any, callers: tuple[object, ...] = ()) -> bool:
-    """Whether a guard admits by returning True. Its None then refuses, as in `return key and key == "right"` without a key.
+    """Return whether a guard allows a request by returning True.
+
+    None then refuses the request, as in `return key and key == "right"` without a key.
 
     One that returns the result of a call is judged by the callee. The None of an unknown callee may be a missing row.
     """
@@ -78,7 +80,7 @@ def _is_predicate(guard: Any, callers: tuple[object, ...] = ()) -> bool:
 
 
 def _list_names(function: FunctionType, instance: object) -> Mapping[str, Any]:
-    """What its names stand for before it runs. Local variables are None."""
+    """Map the names that a function can use to their values before it runs. Local variables map to None."""
     code = function.__code__
     names: dict[str, Any] = dict.fromkeys((*code.co_varnames, *code.co_cellvars, *code.co_freevars))
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
@@ -98,7 +100,7 @@ def _find_callee(value: ast.expr, names: Mapping[str, Any]) -> object:
 
 
 def _list_results(code: CodeType) -> Iterator[ast.expr]:
-    """The expressions that a function returns; none without its source."""
+    """Yield the expressions that a function returns, or nothing if its source is unavailable."""
     for node in _list_functions("".join(linecache.getlines(code.co_filename))):
         start = min(each.lineno for each in (node, *getattr(node, "decorator_list", ())))
         if (start, getattr(node, "name", "<lambda>")) == (code.co_firstlineno, code.co_name):
@@ -107,7 +109,10 @@ def _list_results(code: CodeType) -> Iterator[ast.expr]:
 
 @lru_cache(16)
 def _list_functions(source: str) -> list[_Function]:
-    """Parse a whole file: the lines of a lambda, or of a method with an unindented string, are no Python by themselves."""
+    """Return all functions in a source file.
+
+    The whole file is parsed, because the lines of a lambda, or of a method with an unindented string, are not valid Python alone.
+    """
     with suppress(SyntaxError):
         return [node for node in ast.walk(ast.parse(source)) if isinstance(node, _Function)]
     return []

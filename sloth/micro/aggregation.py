@@ -1,4 +1,4 @@
-"""Parts of an answer that may be missing."""
+"""Lets a handler send a partial response when an optional call fails."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ log = logging.getLogger("sloth.micro")
 
 
 async def optional(name: str, call: Awaitable[T], *, default: D, timeout: float | None = None) -> T | D:
-    """The result of the call. If it fails or is late, `default`, and the answer's `x-partial` has the name."""
+    """Return the result of `call`. If the call fails or times out, return `default` and add `name` to `x-partial`."""
     left = remaining()
     seconds = min((it for it in (timeout, left and left * _SHARE) if it is not None), default=None)
     try:

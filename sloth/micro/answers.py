@@ -1,4 +1,4 @@
-"""The head and the body of an answer, for a success and for an error."""
+"""Builds the headers and the body of a response, for a success and for an error."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _ONLY_FOR_SUCCESS = (b"cache-control", b"expires", b"etag", b"last-modified", b"
 
 
 def encode_answer(action: Action, context: Context, codec: Codec, value: Any) -> Content:
-    """Encode by the declared type. Raises ValueError for another type or a wrong status, and Fault (406)."""
+    """Encode a response as its declared type. Raises ValueError for another type or an invalid status, and Fault (406)."""
     if not 200 <= context.status <= 599:
         raise ValueError(f"{context.status} is not the status of a response")
     headers = [(b"vary", b"accept")]
@@ -47,7 +47,7 @@ def encode_answer(action: Action, context: Context, codec: Codec, value: Any) ->
 
 
 def complete_head(headers: Headers, context: Context) -> Headers:
-    """Add what guards, middleware and the handler have set."""
+    """Add the headers that guards, middleware and the handler have set."""
     headers += context.answer_headers
     if context.missing:
         headers = [header for header in headers if header[0] != b"cache-control"]
@@ -56,7 +56,7 @@ def complete_head(headers: Headers, context: Context) -> Headers:
 
 
 class ErrorWriter:
-    """Sends faults: as the service's own `error_body`, unless it has none or the caller asks for problem details."""
+    """Sends a fault as the service's own `error_body`, or as problem details if it has none or the caller asks for them."""
 
     def __init__(self, service: ServiceLike) -> None:
         kind = read_error_type(type(service))
@@ -64,7 +64,7 @@ class ErrorWriter:
         self._shape = None if kind is None else create_shape(kind)
 
     async def send(self, context: Context, scope: Scope, send: Send, fault: Fault) -> None:
-        """Answer with the fault, and with the headers that were set before it."""
+        """Send the fault as the response, with the headers that were set before the fault."""
         kept = [header for header in context.answer_headers if header[0] not in _ONLY_FOR_SUCCESS]
         own_body = None
         if self._shape and PROBLEM_TYPE not in context.headers.get("accept", ""):

@@ -1,4 +1,4 @@
-"""A service as an ASGI app: route, guard, bind, call, encode."""
+"""Serves a service as an ASGI app: routes a request, runs the guards, binds arguments, calls the handler, encodes the result."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class App:
-    """Any ASGI server can run it. Raises ConfigError with the mistakes of the class."""
+    """The ASGI app of a service, for any ASGI server. Raises ConfigError that lists the mistakes in the service class."""
 
     def __init__(self, service: ServiceLike) -> None:
         self.service = service
@@ -55,7 +55,7 @@ class App:
         self._guards = self._collect_guards()
 
     def _collect_guards(self) -> dict[str, list[Guard]]:
-        """Raises ConfigError for guards on the instance that would not run."""
+        """Map each action to its guards. Raises ConfigError for guards on the instance that would not run."""
         kind, own = type(self.service), vars(self.service)
         for name in own.keys() & {"guards", "service_guards"}:
             if reason := check_attribute(name, own[name], ["service_guards"]):
@@ -78,7 +78,7 @@ class App:
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """The service's life: its hooks, and between them its subscriptions."""
+        """Run the service's start and stop hooks around the block, and keep its subscriptions active between them."""
         async with AsyncExitStack() as stack:
             await self.service.on_start()
             stack.push_async_callback(self.service.on_stop)
@@ -136,7 +136,7 @@ class App:
         return await self._call(action, context, encode)
 
     async def _call(self, action: Action, context: Context, finish: Callable[[Any], T]) -> T:
-        """Run the handler. `finish` runs while the provided values last, so an answer that cannot be sent is rolled back."""
+        """Run the handler, then `finish` while the provided values are open, so that an unsendable response is rolled back."""
         handler = getattr(self.service, action.name)
         if action.name in self._threaded:
             bound = partial(handler, **context.arguments)
@@ -157,7 +157,7 @@ class App:
                 yield action.shape(message)
 
     async def _bind_with_body(self, action: Action, segments: list[str], context: Context, receive: Receive) -> dict[str, Any]:
-        """Raises Fault; a 422 names the wrong fields of the head and the body together."""
+        """Read the arguments from the head and the body. Raises Fault; a 422 names the invalid fields of both together."""
         arguments, errors = {}, []
         try:
             arguments = action.read_arguments(segments, context.scope["query_string"], context.headers)
@@ -247,7 +247,7 @@ def _chain(action: Action, context: Context, call: Callable[[], Awaitable[Any]])
 
 
 def _to_fault(error: BaseException, context: Context) -> Fault:
-    """Only a Fault is meant for the caller. Anything else goes to the log."""
+    """Convert an error to the Fault for the caller. Any error that is not a Fault is logged and becomes status 500."""
     if isinstance(error, asyncio.CancelledError) and (task := asyncio.current_task()) and task.cancelling():
         raise error  # else the handler awaited something that was cancelled
     cause = error

@@ -1,4 +1,4 @@
-"""ASGI's types, and the little that every app here does with it."""
+"""Defines the ASGI types, and the helpers that read headers and send responses."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ VERIFIED_PEER = "sloth.verified_peer"  # the server has checked a client certifi
 
 
 def read_headers(scope: Scope) -> dict[str, str]:
-    """A header that is repeated becomes one, as RFC 9110 allows."""
+    """Return the request's headers. Repeated headers are joined into one, as RFC 9110 allows."""
     headers: dict[str, str] = {}
     for key, value in scope["headers"]:
         name, text = key.decode("latin-1"), value.decode("latin-1")
@@ -35,7 +35,7 @@ def list_retry_headers(scope: Scope, status: int) -> Headers:
 
 
 async def respond(scope: Scope, send: Send, status: int, headers: Headers, body: bytes) -> None:
-    """Send a whole answer; on a WebSocket, in place of the handshake."""
+    """Send a complete response. On a WebSocket, the response replaces the handshake."""
     if status in (204, 304):
         body = b""
     else:

@@ -21,7 +21,10 @@ def read_job_end(job: Object) -> str:
 
 
 def await_job(client: Client, name: str) -> bool:
-    """Return whether it succeeded. A Job that is missing or unreadable is awaited too: it or the Role may come later."""
+    """Wait for the Job to end, and return whether it succeeded.
+
+    A missing or unreadable Job is awaited too, because the Job or the Role may be created later.
+    """
     said = ""
     while True:
         try:

@@ -1,4 +1,4 @@
-"""Calls a handler that is a plain `def`, or has such a provider.
+"""Runs a handler in a thread if the handler or one of its providers is a plain `def`.
 
 Each call has a task of its own. At a deadline the caller gets its answer at once, while that task waits for the thread and then
 rolls the providers back.
@@ -51,7 +51,10 @@ async def call_listener(service: ServiceLike, method: str, recipes: Mapping[str,
 
 
 class ServiceThreads:
-    """Each handler has its own limit, so one that is slow, or that calls another, takes no thread from the others."""
+    """The threads of one service.
+
+    Each handler has its own limit, so a handler that is slow, or that calls another handler, takes no thread from the others.
+    """
 
     def __init__(self, service: ServiceLike) -> None:
         self._service = service
@@ -85,7 +88,7 @@ class ServiceThreads:
         return task.result()
 
     async def stream(self, action: Action, context: Context) -> AsyncGenerator[Any]:
-        """Yield the messages of a stream. The handler goes on when the last one has been sent."""
+        """Yield the messages of a stream. The handler resumes only after its previous message has been sent."""
         outgoing = asyncio.Queue[Any]()
 
         async def work(thread: RequestThread) -> None:
@@ -110,7 +113,7 @@ class ServiceThreads:
         task.result()
 
     async def stop(self) -> None:
-        """Wait for the calls that are left, and give up those that take too long."""
+        """Wait for the remaining calls, and abandon the calls that take too long."""
         with suppress(TimeoutError):
             async with asyncio.timeout(STOP_SECONDS):
                 while self._calls:  # one may start another

@@ -1,4 +1,4 @@
-"""How values become bytes, and which codec a request asks for."""
+"""Defines the codecs that encode values as bytes, and selects the codec for a request."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _media_type(text: str) -> str:
 
 
 def codec_of(content_type: str, codecs: Sequence[Codec] = CODECS) -> Codec:
-    """The codec that reads a body. Without a type it is the first. Raises Fault (415)."""
+    """Return the codec for a body's content type, or the first codec if the type is empty. Raises Fault (415)."""
     name = _media_type(content_type)
     if not name:
         return codecs[0]
@@ -67,7 +67,7 @@ def codec_of(content_type: str, codecs: Sequence[Codec] = CODECS) -> Codec:
 
 
 def negotiate(accept: str, codecs: Sequence[Codec] = CODECS) -> Codec:
-    """The codec that an Accept header likes best (RFC 9110, 12.5.1). Raises Fault (406)."""
+    """Return the codec that an Accept header prefers (RFC 9110, 12.5.1). Raises Fault (406)."""
     if not accept:
         return codecs[0]
     best = _choose(accept[:1000], tuple([codec.media_type for codec in codecs]))

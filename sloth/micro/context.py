@@ -1,4 +1,4 @@
-"""What belongs to the request in hand: its deadline, its caller, the headers that calls pass on, and the answer's head."""
+"""Holds the state of the current request: its deadline, its caller, the headers to forward, and the response's headers."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _VISIBLE = "".join(map(chr, range(0x20, 0x7F)))
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """Who sent the request, as a guard found out."""
+    """The sender of the request, as identified by a guard."""
 
     subject: str
     roles: frozenset[str] = frozenset()
@@ -67,7 +67,7 @@ class Context:
     dropped_call: str = field(default="", repr=False)  # the error for a call that async code did not await
 
     def set_header(self, name: str, value: str) -> None:
-        """Set a header of the answer. `set-cookie` adds one; every other name replaces."""
+        """Set a response header. `set-cookie` adds a header; any other name replaces the existing header."""
         key, text = encode_header(name, value)
         if key in (b"content-length", b"content-type", b"transfer-encoding"):
             raise ValueError(f"{name} follows from the response and its codec")
@@ -76,12 +76,12 @@ class Context:
         self.answer_headers.append((key, text))
 
     def refuse_dropped_call(self) -> None:
-        """Raise TypeError if a call was not awaited. It may have been a check of the caller's rights."""
+        """Raise TypeError if a call was not awaited, because the call may have been a check of the caller's permissions."""
         if self.dropped_call:
             raise TypeError(self.dropped_call)
 
     def mark_partial(self, *parts: str) -> None:
-        """Say in `x-partial` that the answer lacks these parts. Such an answer is never cached."""
+        """List these parts as missing in the response's `x-partial` header. A partial response is never cached."""
         self.missing = tuple(sorted({*self.missing, *parts}))
 
 
@@ -93,12 +93,12 @@ ACTING_AS: ContextVar[Caller | None] = ContextVar("sloth.micro.acting_as", defau
 
 
 def current() -> Context:
-    """The context of the request in hand; an empty one outside a request."""
+    """Return the context of the current request, or an empty context outside a request."""
     return CONTEXT.get() or Context()
 
 
 def forbid_retry() -> None:
-    """Tell gateway and clients not to repeat the request in hand if it fails: what it depends on was tried enough."""
+    """Tell the gateway and clients not to retry the current request if it fails, as its dependency was already retried."""
     if isinstance(scope := current().scope, dict):
         scope[RETRIED] = True
 
@@ -112,7 +112,7 @@ def remaining() -> float | None:
 
 @contextmanager
 def deadline(seconds: float) -> Iterator[None]:
-    """Give the calls in this block so long in all, and never longer than the request has left."""
+    """Limit the calls in this block to `seconds` in total, and never to more than the request has left."""
     token = DEADLINE.set(min(time.monotonic() + seconds, DEADLINE.get() or math.inf))
     try:
         yield

@@ -1,4 +1,4 @@
-"""Reads the actions of a class, and finds all its mistakes at once."""
+"""Reads the actions of a service class, and reports all mistakes in the class at once."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def read_actions(service: type, service_name: str, root: type) -> tuple[Action, 
 
 
 def report_mistakes(name: str, mistakes: list[tuple[str, str]]) -> ConfigError:
-    """One error for pairs of place and text."""
+    """Build one error from a list of mistakes, each a pair of source location and text."""
     code, hint = "micro/invalid-service", "correct these lines, then: sloth micro run"
     problems = tuple(ConfigError(code, text, where=where, hint=hint) for where, text in mistakes)
     detail = "\n".join(f"{where}: {text}" for where, text in mistakes)
@@ -70,18 +70,18 @@ def report_mistakes(name: str, mistakes: list[tuple[str, str]]) -> ConfigError:
 
 
 def check_template(path: str) -> str:
-    """Why a class cannot have this path, though the gateway could route it; or nothing."""
+    """Return why a service class cannot use this path although the gateway could route it, or "" if the path is valid."""
     whole = all(re.fullmatch(r"[^{}]*|\{[^\W\d]\w*\}", segment) for segment in path.split("/"))
     return "" if whole else "a parameter is a whole segment with a plain name, as in /files/{name}"
 
 
 def format_source(file: str, line: int) -> str:
-    """`shop/users.py:14`: relative to the working folder, if the file is in it."""
+    """Format a source location as `shop/users.py:14`, relative to the working directory if the file is inside it."""
     return f"{Path(file.removeprefix(os.getcwd() + os.sep)).as_posix()}:{line}"
 
 
 def locate_class(service: type) -> str:
-    """Where a class is written."""
+    """Return the file and line where a class is defined."""
     try:
         return format_source(inspect.getfile(service), inspect.getsourcelines(service)[1])
     except (OSError, TypeError):
@@ -146,7 +146,10 @@ def _evaluate(annotation: Any, function: Any, service: type) -> Any:
 
 
 def _inherit_options(service: type, name: str, mark: Mark) -> dict[str, Any]:
-    """An override with its own decorator keeps the guards of its bases, and their access rules that it does not name."""
+    """Merge a route's options with those of the methods it overrides.
+
+    An override with its own decorator keeps the guards of its bases, and every access rule that it does not set itself.
+    """
     options = dict[str, Any](mark.options)
     for base in service.__mro__:
         for earlier in getattr(vars(base).get(name), MARKS, ()):
@@ -160,7 +163,7 @@ def _inherit_options(service: type, name: str, mark: Mark) -> dict[str, Any]:
 
 
 def _find_marked(service: type) -> dict[str, Any]:
-    """A method that overrides without a decorator keeps the route of its base; `name = None` takes the route away."""
+    """Find the methods that have a route. An undecorated override keeps its base's route; `name = None` removes the route."""
     found = {}
     for base in reversed(service.__mro__):
         for name, value in vars(base).items():
@@ -172,7 +175,7 @@ def _find_marked(service: type) -> dict[str, Any]:
 
 
 class _Reader:
-    """Reads one method."""
+    """Reads one method into an Action, and collects the method's mistakes."""
 
     def __init__(self, service: type, name: str, function: Any) -> None:
         self.service, self.name = service, name
@@ -268,14 +271,14 @@ class _Reader:
             return Any
 
     def _check_type(self, what: str, kind: Any, *, files: bool = False, markers: bool = False) -> bool:
-        """Note the mistakes of a type, and tell whether it has none."""
+        """Record the mistakes of a type, and return whether the type has none."""
         mistakes = [f"{what} {reason}" for reason in check_notes(kind, markers=markers)]
         mistakes = mistakes or [f"the type of {what} {reason}" for reason in check_type(kind, files=files)]
         self.mistakes += mistakes
         return not mistakes
 
     def _read_recipes(self, signature: inspect.Signature) -> dict[str, Recipe]:
-        """Those of the route, and those that a method adds which overrides it without a decorator."""
+        """Read the providers of the route's method, plus those added by an override that has no decorator."""
         override = inspect.unwrap(getattr(self.service, self.name))
         try:
             recipes = read_recipes(self.service, self.function)
@@ -305,7 +308,7 @@ class _Reader:
                 self.mistakes += [f"`{given.name}` of {what} {reason}" for reason in reasons]
 
     def _repeats_route(self, given: inspect.Parameter, kind: Any, signature: inspect.Signature) -> bool:
-        """Compare as text, because no two Fields are equal."""
+        """Return whether an override declares a parameter as the route does. Compared as text, as no two Fields are equal."""
         base = signature.parameters.get(given.name)
         declared = base and (_evaluate(base.annotation, self.function, self.service), base.default)
         return repr(declared) == repr((kind, given.default))
@@ -428,7 +431,7 @@ def _choose_key(name: str, alias: str, place: Place) -> str:
 
 
 def _remove_provided(signature: inspect.Signature) -> inspect.Signature:
-    """The signature for callers. What follows a provided parameter is given by name, so that no argument moves up."""
+    """Return the signature that callers see. Parameters after a provided one become keyword-only, so that none shifts."""
     kept, follows = [], False
     for given in list(signature.parameters.values())[1:]:
         if isinstance(given.default, Provided):

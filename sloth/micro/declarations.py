@@ -1,4 +1,4 @@
-"""Finds what a user wrote down and sloth would not honour: in annotations, defaults and class attributes."""
+"""Finds declarations in a user's annotations, defaults and class attributes that sloth would silently ignore."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _FOREIGN_HOOKS = {"on_startup": "on_start", "on_shutdown": "on_stop", "before_re
 
 
 def list_notes(kind: Any) -> Iterator[Any]:
-    """Yield all that `Annotated` says in a type, also in unions, containers and aliases. `Header` counts as `Header()`."""
+    """Yield all `Annotated` metadata in a type, also inside unions, containers and aliases. `Header` counts as `Header()`."""
     waiting = [kind]
     seen: list[Any] = []
     while waiting:
@@ -54,7 +54,7 @@ def list_notes(kind: Any) -> Iterator[Any]:
 
 
 def check_notes(kind: Any, *, markers: bool = False) -> Iterator[str]:
-    """Yield a reason for each note that asks for something which would not happen."""
+    """Yield a reason for each `Annotated` metadata item in the type that would be ignored."""
     for note in list_notes(kind):
         reason = check_note(note)
         if reason and not (markers and isinstance(note, MARKERS)):
@@ -62,7 +62,7 @@ def check_notes(kind: Any, *, markers: bool = False) -> Iterator[str]:
 
 
 def check_note(note: Any) -> str:
-    """Say why msgspec would not honour a note, or nothing."""
+    """Return why msgspec would ignore an `Annotated` metadata item, or "" if it would not."""
     is_documentation = isinstance(note, str) or type(note).__name__ == "Doc"  # PEP 727
     if is_documentation or isinstance(note, msgspec.Meta):
         return ""
@@ -70,7 +70,7 @@ def check_note(note: Any) -> str:
 
 
 def check_type(kind: Any, *, files: bool = False) -> Iterator[str]:
-    """Yield the reasons why values of a type cannot travel as it says."""
+    """Yield the reasons why values of a type cannot be sent as the type declares."""
     try:
         for part in walk_type(types.type_info(kind)):
             cls = find_class(part)
@@ -104,7 +104,7 @@ def _check_record(info: Record) -> Iterator[str]:
 
 
 def _check_models(kind: Any) -> Iterator[str]:
-    """Find the notes that pydantic passes over, in every model within a type."""
+    """Yield a reason for each annotation or default that pydantic ignores, in every model within a type."""
     for model in walk_models(kind, set()):
         for name, field in model.model_fields.items():
             for note in (*field.metadata, *list_notes(field.annotation), field.default):
@@ -113,7 +113,7 @@ def _check_models(kind: Any) -> Iterator[str]:
 
 
 def check_default(default: Any, kind: Any) -> list[str]:
-    """The reasons why a default is no value of the type. None and UNSET suit every type."""
+    """Return the reasons why a default does not match the type. None and UNSET match every type."""
     if default is REQUIRED or default is None or default is msgspec.UNSET:
         return []
     if reasons := _check_default_class(default, types.type_info(kind)):
@@ -147,7 +147,7 @@ def _advise(thing: Any) -> str:
 
 
 def check_attribute(name: str, value: Any, settings: Collection[str]) -> str:
-    """Why an attribute of a service would not do what it says, or nothing. Data such as `cache = {}` or `limit = 10` passes."""
+    """Return why an attribute of a service would have no effect, or "". Data such as `cache = {}` or `limit = 10` passes."""
     if name in settings:
         return _check_setting(name, value)
     if name.startswith("_") or isinstance(value, property) or (inspect.isfunction(value) and value.__name__ == name):
@@ -168,7 +168,10 @@ def check_attribute(name: str, value: Any, settings: Collection[str]) -> str:
 
 
 def check_hook(name: str, defined: Collection[str]) -> str:
-    """Why a hook with another framework's name would never run, or nothing. sloth's own hook may call it."""
+    """Return why a hook with another framework's name would never run, or "".
+
+    Passes if sloth's own hook is defined, because that hook may call it.
+    """
     ours = _FOREIGN_HOOKS.get(name)
     return f"would never run; use {ours}" if ours and ours not in defined else ""
 

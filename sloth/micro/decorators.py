@@ -1,4 +1,4 @@
-"""`@get` and its siblings. They only leave a note on the method, so its type stays as it is."""
+"""Defines the route decorators, such as `@get`. They only attach metadata to the method, so its type does not change."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Options(TypedDict, total=False):
 
 
 class Mark(NamedTuple):
-    """What a decorator was given, unchecked."""
+    """The unchecked arguments of a route decorator."""
 
     method: str
     path: str
@@ -55,30 +55,30 @@ def _mark(method: str, path: str, options: Options, *, websocket: bool = False) 
 
 
 def get(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Answer GET and HEAD."""
+    """Declare a handler for GET and HEAD requests."""
     return _mark("GET", path, options)
 
 
 def post(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Answer POST."""
+    """Declare a handler for POST requests."""
     return _mark("POST", path, options)
 
 
 def put(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Answer PUT."""
+    """Declare a handler for PUT requests."""
     return _mark("PUT", path, options)
 
 
 def patch(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Answer PATCH."""
+    """Declare a handler for PATCH requests."""
     return _mark("PATCH", path, options)
 
 
 def delete(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Answer DELETE."""
+    """Declare a handler for DELETE requests."""
     return _mark("DELETE", path, options)
 
 
 def stream(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
-    """Send what a generator yields over a WebSocket. A parameter of type `AsyncIterator[T]` receives."""
+    """Declare a WebSocket handler that sends what it yields. A parameter of type `AsyncIterator[T]` receives messages."""
     return _mark("GET", path, options, websocket=True)

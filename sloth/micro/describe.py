@@ -23,7 +23,7 @@ from sloth.micro.targets import DOCUMENT_PATHS, Target
 
 
 def describe(text: str) -> dict[str, Any]:
-    """Raises ConfigError."""
+    """Describe the routes, OpenAPI document and events of the service `module:Name`. Raises ConfigError."""
     text, has_chosen, owned = text.partition("=")
     target, prefixes = Target(text), owned.split(",") if owned else []
     if prefixes and target.service:
@@ -69,7 +69,7 @@ def _find_guest_routes(target: Target, openapi: dict[str, Any], prefixes: list[s
 
 
 def main(texts: list[str]) -> int:
-    """Returns the exit code."""
+    """Print the descriptions of the services as JSON, or all their mistakes. Return the exit code."""
     # What the user's code prints while it is imported must not get into the JSON.
     with os.fdopen(os.dup(1), "wb") as out:
         os.dup2(2, 1)

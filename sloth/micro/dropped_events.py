@@ -14,13 +14,13 @@ _REPEAT_SECONDS = 60
 
 
 def report_unsent(names: Iterable[str], reason: str, level: int = logging.WARNING) -> None:
-    """Log one line for each name among these events."""
+    """Log one line for each distinct event name, with the number of dropped events."""
     for name, count in Counter(names).items():
         log.log(level, "dropped %d events %s: %s", count, name, reason)
 
 
 def report_no_subscriber(name: str, reason: str) -> None:
-    """Log a name at most once a minute, because a service may publish what nobody needs yet."""
+    """Log that an event has no subscriber. Logs each name at most once a minute, as nobody may need the event yet."""
     next_times: dict[str, float] = resources().share(report_no_subscriber, dict)
     now = time.monotonic()
     if now >= next_times.get(name, now):

@@ -1,4 +1,4 @@
-"""Events travel by name. This finds classes that would be taken for each other, or that would miss their handlers."""
+"""Finds event classes that would be confused with each other or would miss their handlers, since events are routed by name."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _NAME = re.compile(r"[\w-]+(\.[\w-]+)*")
 
 
 def name_event(kind: Any) -> str:
-    """The name of the class, or its own `event_name`. Raises TypeError."""
+    """Return an event class's own `event_name`, or else its class name. Raises TypeError."""
     if not _is_event(kind):
         raise TypeError("an event is a Struct, a dataclass or a pydantic model, as in @on(Paid) and publish(Paid(7))")
     name = vars(kind).get("event_name", kind.__name__)
@@ -35,7 +35,7 @@ def name_event(kind: Any) -> str:
 
 
 def find_clash(kind: type, subscribed: Collection[type], *, in_one_service: bool = False) -> str:
-    """Why events of this class would reach the wrong handlers or none, or nothing.
+    """Return why events of this class would reach the wrong handlers or no handler, or "" if there is no clash.
 
     Two services may each have a class for one event, if both classes say so with `event_name`.
     """
@@ -48,7 +48,7 @@ def find_clash(kind: type, subscribed: Collection[type], *, in_one_service: bool
 
 
 def find_missed_base(kind: type, subscribed: Collection[type]) -> str:
-    """Why a published subclass would be lost, or nothing."""
+    """Return why a published subclass would not reach the handlers of its base class, or "" if there is no such problem."""
     base = next((each for each in kind.__mro__ if each in subscribed), kind)
     if base is kind or "event_name" in vars(kind):
         return ""
@@ -56,12 +56,12 @@ def find_missed_base(kind: type, subscribed: Collection[type]) -> str:
 
 
 def write_origin(kind: type) -> str:
-    """Name the class of an event for its subscribers: `shop.orders:Paid`, and `:named` after it if it has an `event_name`."""
+    """Identify an event's class for subscribers, as `shop.orders:Paid`, plus `:named` if the class has an `event_name`."""
     return f"{quote(kind.__module__)}:{quote(kind.__qualname__)}" + ":named" * ("event_name" in vars(kind))
 
 
 def is_other_class(origin: str, kind: type) -> bool:
-    """Whether an event of this origin only shares the name of the class. Older publishers send no origin."""
+    """Return whether an event's `origin` is a different class with the same name as `kind`. Older publishers send no origin."""
     own = write_origin(kind)
     is_meant = origin.endswith(":named") and own.endswith(":named")
     return bool(origin) and not is_meant and origin.removesuffix(":named") != own.removesuffix(":named")
@@ -69,7 +69,9 @@ def is_other_class(origin: str, kind: type) -> bool:
 
 @lru_cache(1024)
 def is_defined_here(origin: str) -> bool:
-    """Whether our own source has the class of this origin. If not, the class has moved, or is another project's copy.
+    """Return whether this project's source defines the class in `origin`.
+
+    If not, the class has moved or is another project's copy.
 
     The name comes from the network, so nothing is imported.
     """
@@ -94,7 +96,7 @@ def _list_class_names(node: ast.AST, prefix: str = "") -> Iterator[str]:
 
 
 def find_published(publish: object) -> Iterator[tuple[str, type | None]]:
-    """Yield place and class of each `publish(Paid(...))` in the project. The class is None where it could be any.
+    """Yield the location and event class of each `publish(Paid(...))` in the project. The class is None if it is unknown.
 
     In a cluster, publisher and subscriber are different processes, so only the source shows a clash before the start.
     """
@@ -142,7 +144,7 @@ def _read_module(module: ModuleType, publish: object) -> Iterator[tuple[int, typ
 
 
 def _resolve(node: ast.expr | None, module: ModuleType) -> Any:
-    """What a dotted name means in a module. Only modules and classes are looked into, so no property runs."""
+    """Resolve a dotted name in a module. Only modules and classes are inspected, so that no property runs."""
     if isinstance(node, ast.Attribute):
         owner = _resolve(node.value, module)
         return getattr(owner, node.attr, None) if isinstance(owner, (ModuleType, type)) else None

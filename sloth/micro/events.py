@@ -71,7 +71,7 @@ class _Listener(NamedTuple):
 def on(
     kind: type[E], *, concurrency: int = 1, attempts: int = ATTEMPTS, every_replica: bool = False, group: str = ""
 ) -> Callable[[Callable[[S, E], R]], Callable[[S, E], R]]:
-    """Call this method for each event of that type: on one replica or on all, for `concurrency` events at once on each.
+    """Call this method for each event of type `kind`, on one replica or on all, with up to `concurrency` events at once.
 
     JetStream sets an event aside after so many failed `attempts`. A renamed handler keeps its events with its former
     `SERVICE.METHOD` as `group`.
@@ -121,7 +121,7 @@ def _describe_event(kind: Any) -> Parameter:
 
 
 def _list_subscribed() -> list[type]:
-    """The class of each subscription on this loop."""
+    """Return the event class of each subscription on this event loop."""
     return resources().share(_Listener, list)
 
 
@@ -178,7 +178,7 @@ def list_handlers(service: type[ServiceLike]) -> list[tuple[str, str]]:
 
 
 def check_events(services: Iterable[type[ServiceLike]]) -> list[tuple[str, str]]:
-    """Place and text of each event that the services of one project would mistake for another, or miss."""
+    """Return the source location and text of each mistake that would make one project's services confuse or miss an event."""
     subscribed: list[type] = []
     mistakes, in_routes = [], set[type]()
     listeners = []
@@ -245,7 +245,7 @@ def _find_listeners(service: type[ServiceLike]) -> list[_Listener]:
 
 
 def _find_shared_groups(listeners: list[_Listener]) -> Iterator[tuple[str, str]]:
-    """Yield place and text of each handler that would get only a part of its events."""
+    """Yield the source location and a message for each handler that would get only a part of its events."""
     first: dict[tuple[str, str], _Listener] = {}
     for each in listeners:
         other = first.setdefault((each.group, each.event), each)
@@ -286,7 +286,7 @@ def _check_handler(service: type[ServiceLike], function: Any, recipes: dict[str,
 
 @asynccontextmanager
 async def subscribe_all(service: ServiceLike) -> AsyncIterator[None]:
-    """Handle the service's events until the block ends, and then those that have arrived. Raises ConfigError."""
+    """Handle the service's events during the block. On exit, handle those that have already arrived. Raises ConfigError."""
     listeners = _find_listeners(type(service))
     subscribed = _list_subscribed()
     if clashes := [(it.source, clash) for it in listeners if (clash := find_clash(it.kind, subscribed))]:
@@ -312,7 +312,7 @@ async def subscribe_all(service: ServiceLike) -> AsyncIterator[None]:
 
 
 def _check_origin(listener: _Listener, message: Message) -> None:
-    """Raise Fault for an event of another class of this project."""
+    """Raise Fault if the event was published as a different class of this project."""
     origin = next((value[:500] for key, value in message.headers.items() if key.lower() == _ORIGIN_HEADER), "")
     if is_other_class(origin, listener.kind):
         if is_defined_here(origin):

@@ -34,7 +34,7 @@ def find_exact_class(info: Record) -> Any:
 
 
 def create_bulk_check(item: types.Type, depth: int = 0) -> BulkCheck:
-    """The test for items of this type. Its source has only names of fields, never data."""
+    """Generate the check for items of this type. The generated source contains only field names, never data."""
     names: dict[str, Any] = {"UTC": dt.UTC, "type": type}
     test = _write_test(item, "row", names, depth)
     constants = ", ".join(f"{name}={name}" for name in names)  # local names are read faster than global ones

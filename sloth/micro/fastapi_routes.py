@@ -1,4 +1,4 @@
-"""What FastAPI and Litestar do and their documents do not say: converters, order, hidden routes, preflights and redirects."""
+"""Finds what FastAPI and Litestar do beyond their OpenAPI documents: converters, order, hidden routes, preflights, redirects."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MAX_WRAPPERS = 20
 
 
 class Handler(NamedTuple):
-    """What the app answers, documented or not. `path` is a template as the gateway reads it."""
+    """A route that the app serves, documented or not. `path` is a template in the gateway's syntax."""
 
     path: str
     methods: tuple[str, ...]
@@ -30,12 +30,12 @@ class Handler(NamedTuple):
 
     @property
     def websocket(self) -> bool:
-        """Whether it answers WebSockets alone."""
+        """Whether the route serves only WebSockets."""
         return any(base.__name__ == "WebSocketRoute" for base in type(self.route).__mro__)
 
 
 def review_fastapi_routes(app: Any, routes: list[Route]) -> tuple[list[Route], list[Refusal]]:
-    """The routes as the app matches them, and those whose rules the gateway would apply to requests for another handler."""
+    """Return the routes as the app matches them, and refusals for routes whose rules would apply to another handler."""
     layers = unwrap(app)
     app, refusals = layers[-1], []
     handlers = list(list_handlers(app))
@@ -50,7 +50,7 @@ def review_fastapi_routes(app: Any, routes: list[Route]) -> tuple[list[Route], l
 
 
 def unwrap(app: Any) -> list[Any]:
-    """The middleware around an app, as in `CORSMiddleware(app)`, and last the app."""
+    """Return the middleware layers around an app, as in `CORSMiddleware(app)`, followed by the app itself."""
     layers = [app]
     while not hasattr(layers[-1], "routes") and hasattr(layers[-1], "app") and len(layers) < _MAX_WRAPPERS:
         layers.append(layers[-1].app)
@@ -94,7 +94,7 @@ def _with_rest(path: str) -> str:
 
 
 def _refuse_hidden(handlers: list[Handler], routes: list[Route]) -> Iterator[Refusal]:
-    """Refuse rules outside the document, which the gateway never sees, where a route with other rules leads to the handler."""
+    """Refuse undocumented handlers whose rules the gateway never sees, if a route with other rules leads to the handler."""
     served = PathIndex[Route]()
     for route in routes:
         served.add(route.path, route)
@@ -109,7 +109,10 @@ def _refuse_hidden(handlers: list[Handler], routes: list[Route]) -> Iterator[Ref
 
 
 def _refuse_slash_bypasses(routes: list[Route]) -> Iterator[Refusal]:
-    """Litestar drops a final slash: `/files/secret/` would get the rules of `/files/{name:path}` and the other's handler."""
+    """Refuse routes whose rules a final slash bypasses, because Litestar drops that slash.
+
+    `/files/secret/` would get the rules of `/files/{name:path}` but the handler of `/files/secret`.
+    """
     index = PathIndex[Route]()
     for route in routes:
         if route.path.endswith(":path}") and not route.rules.internal:
@@ -121,7 +124,7 @@ def _refuse_slash_bypasses(routes: list[Route]) -> Iterator[Refusal]:
 
 
 def _imply_routes(layers: list[Any], handlers: list[Handler], routes: list[Route]) -> list[Route]:
-    """Routes for what the framework answers itself. None of them leads to a handler."""
+    """Return routes for the preflights and redirects that the framework serves itself. None of them leads to a handler."""
     app, index = layers[-1], PathIndex[Handler]()
     for each in handlers:
         index.add(each.path, each)
@@ -167,7 +170,10 @@ def _rules_of(declared: Any) -> object:
 
 
 def _disagree(first: Any, later: Any) -> bool:
-    """Whether FastAPI gives a request to one of them and the gateway, which knows no converters, may choose the other."""
+    """Return whether FastAPI routes a request to one of two routes, while the gateway may choose the other.
+
+    The gateway knows no converters.
+    """
     pairs = zip_longest(first.path.split("/"), later.path.split("/"), fillvalue="{rest:path}")
     shared = "/".join(min(pair, key=_rank) for pair in pairs)
     for request in (_PARAMETER.sub(sample, shared) for sample in _SAMPLES):
@@ -180,7 +186,7 @@ def _disagree(first: Any, later: Any) -> bool:
 
 
 def _rank(path: str) -> list[tuple[int, int]]:
-    """The gateway's order: from the left, fixed text beats a parameter, which beats the rest of the path."""
+    """Return the gateway's sort key for a path: from the left, fixed text beats a parameter, which beats a catch-all."""
     return [(("{" in each) + (":path}" in each), -len(_PARAMETER.sub("", each))) for each in path.split("/")]
 
 

@@ -61,7 +61,7 @@ class Fault(Exception):
         return f"{self.status} {self.code}: {self.detail}"
 
     def encode(self) -> bytes:
-        """The body of the answer, of the media type `PROBLEM_TYPE` whatever the caller accepts."""
+        """Encode the fault as a response body, which has the media type `PROBLEM_TYPE` whatever the caller accepts."""
         detail, field = _writable(self.detail), _writable(self.field)
         errors = [FieldError(_writable(it.field), _writable(it.detail)) for it in self.errors if self._lists_errors]
         problem = Problem(title=self.title, status=self.status, code=self.code, detail=detail, field=field, errors=errors)
@@ -69,7 +69,7 @@ class Fault(Exception):
 
     @classmethod
     def decode(cls, status: int, body: bytes) -> Fault:
-        """The fault in an answer. Any other body, such as a proxy's page, gives a fault with the status alone."""
+        """Parse the fault in a response. Any other body, such as a proxy's page, gives a fault with only the status."""
         try:
             problem = _decode_problem(body)
         except (msgspec.DecodeError, UnicodeError, RecursionError):

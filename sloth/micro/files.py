@@ -1,4 +1,4 @@
-"""Bytes that no codec touches: a raw body, a file in a form, or a download."""
+"""Defines `File`, whose bytes bypass the codecs: a raw body, a file in a form, or a download."""
 
 from __future__ import annotations
 
@@ -39,14 +39,17 @@ class File:
 
 
 def receive_file(content: bytes, media_type: str, name: str) -> File:
-    """A file from outside. Its name loses folders, drives and control characters, so it cannot lead out of a folder."""
+    """Build a File from untrusted input.
+
+    Directories, drives and control characters are removed from the name, so that it cannot escape a directory.
+    """
     name = re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]", "", name)
     name = re.sub(r"\A(.*[/\\])?([A-Za-z]:)*", "", name)
     return File(content, media_type if _MEDIA_TYPE.fullmatch(media_type) else BINARY, "" if name in (".", "..") else name)
 
 
 def read_file(content: bytes, headers: Mapping[str, str]) -> File:
-    """The file that is the whole body of a request or an answer."""
+    """Build the File that is the whole body of a request or a response."""
     message = Message()
     message["content-disposition"] = headers.get("content-disposition", "")[:4096]
     try:
@@ -57,7 +60,7 @@ def read_file(content: bytes, headers: Mapping[str, str]) -> File:
 
 
 def write_file_headers(file: object) -> dict[str, str]:
-    """The headers of a body that is this file (RFC 6266). Raises Mismatch."""
+    """Return the headers that describe `file` as a body (RFC 6266). Raises Mismatch."""
     if not isinstance(file, File) or not isinstance(file.content, bytes):
         raise Mismatch("expected a File of bytes")
     if not _MEDIA_TYPE.fullmatch(file.media_type):

@@ -1,4 +1,4 @@
-"""Queries and the two encodings of HTML forms, as lists of values by name. python-multipart parses the parts."""
+"""Parses and encodes queries and both kinds of HTML form, as lists of values by name. Uses python-multipart for the parts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Fields = dict[str, list[Any]]  # texts, in which bytes that are not UTF-8 are su
 
 
 def parse_urlencoded(data: bytes, place: str) -> Fields:
-    """Raises Fault (400)."""
+    """Parse a query or a URL-encoded form. Raises Fault (400)."""
     text = data.decode(errors="surrogateescape")
     try:
         pairs = parse_qsl(text, keep_blank_values=True, errors="surrogateescape", max_num_fields=MAX_FIELDS)
@@ -29,7 +29,7 @@ def parse_urlencoded(data: bytes, place: str) -> Fields:
 
 
 def parse_form(data: bytes, content_type: str) -> Fields:
-    """Raises Fault (400, 415)."""
+    """Parse a URL-encoded or multipart form. Raises Fault (400, 415)."""
     media_type = content_type.partition(";")[0].strip().lower()
     if media_type == URLENCODED or not data:
         return parse_urlencoded(data, "form")
@@ -42,7 +42,7 @@ def parse_form(data: bytes, content_type: str) -> Fields:
 
 
 def write_form(fields: Mapping[str, list[Any]], *, multipart: bool) -> tuple[bytes, str]:
-    """The body and its content type."""
+    """Encode a form, and return the body and its content type."""
     pairs = [(key, value) for key, values in fields.items() for value in values]
     if not (multipart and pairs):
         return urlencode(pairs).encode(), URLENCODED
@@ -86,7 +86,7 @@ def _parse_multipart(data: bytes, content_type: str) -> Fields:
 
 
 class _PartCollector:
-    """The parser's callbacks."""
+    """Collects the parts of a form through the multipart parser's callbacks."""
 
     def __init__(self) -> None:
         self.parts: list[tuple[dict[bytes, bytes], list[bytes]]] = []

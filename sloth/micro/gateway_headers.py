@@ -1,4 +1,4 @@
-"""Keeps the headers in which the gateway vouches for a caller from an ASGI app, unless they are proven.
+"""Removes the gateway's identity headers from a request to an ASGI app, unless their origin is proven.
 
 Any other proxy passes on what its caller wrote. A request without proof is still served, because a rollout or a failure
 of DNS must not take the app down.
@@ -39,7 +39,7 @@ class GatewayHeaders:
             self._require_token = require_token
 
     async def drop_unproven(self, scope: Scope) -> None:
-        """Change the headers of this scope."""
+        """Remove from `scope` the `x-sloth-*` headers that neither the gateway's address nor a valid token proves."""
         claimed = [(name, value) for name, value in scope["headers"] if name.startswith(_OWN_STARTS) and name not in _LIMITS]
         peer = (scope.get("client") or ("",))[0]
         if not claimed or await self._peers.include(peer):

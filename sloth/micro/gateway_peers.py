@@ -1,4 +1,4 @@
-"""Tells whether a connection comes from sloth's gateway, whose pods a headless Service names in the cluster's DNS.
+"""Checks whether a connection comes from sloth's gateway, whose pods a headless Service lists in the cluster's DNS.
 
 The gateway connects straight to a pod, so its address arrives unchanged. NetworkPolicies rest on the same fact.
 """
@@ -68,7 +68,7 @@ class _Name:
 
 
 class GatewayPeers:
-    """The gateway's addresses, from a list or else the variables of this process. `text` is empty if they name none."""
+    """The gateway's addresses, from a list or else from environment variables. `text` is empty if neither names an address."""
 
     def __init__(self, text: str = "") -> None:
         self.text = text or read_peer_list()
@@ -81,7 +81,7 @@ class GatewayPeers:
                 self._names.append(_Name(entry))
 
     async def include(self, peer: str) -> bool:
-        """Tell whether this is the address of a gateway. One that cannot be confirmed is not."""
+        """Return whether `peer` is an address of the gateway. An address that cannot be confirmed does not count."""
         try:
             address = ip_address(peer)
         except ValueError:
@@ -91,7 +91,7 @@ class GatewayPeers:
 
 
 def read_peer_list() -> str:
-    """Return the gateway's names and networks from the variables of this process, or ""."""
+    """Return the gateway's host names and networks from the environment variables, or ""."""
     namespace = os.environ.get(GATEWAY_NAMESPACE_VARIABLE)
     return os.environ.get(PEERS_VARIABLE) or (f"{GATEWAY_PODS}.{namespace}.svc" if namespace else "")
 

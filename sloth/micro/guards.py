@@ -1,4 +1,4 @@
-"""Guards: who may call. Each fails closed: what it cannot check, it refuses."""
+"""Defines the guards that decide who may call a route. Each guard fails closed: it refuses what it cannot check."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FORWARDED_CERTIFICATE = "x-forwarded-client-cert"
 
 @dataclass(frozen=True)
 class RoleGuard:
-    """The caller needs one of the roles."""
+    """Requires the caller to have one of `roles`."""
 
     roles: tuple[str, ...]
 
@@ -31,7 +31,10 @@ class RoleGuard:
 
 @dataclass(frozen=True)
 class OriginGuard:
-    """Refuses writes and WebSockets from pages of other origins. Open routes too: a forged login or logout needs no cookie."""
+    """Refuses writes and WebSockets from pages of other origins.
+
+    Open routes are guarded too, because a forged login or logout needs no cookie.
+    """
 
     login: Login
 
@@ -43,7 +46,7 @@ class OriginGuard:
 
 
 async def require_certificate(context: Context) -> None:
-    """The connection has a client certificate that the server verified, or that a gateway which we trust did."""
+    """Require a client certificate that the server or a trusted gateway has verified."""
     if ACTING_AS.get():
         return
     if not context.scope.get(VERIFIED_PEER) and not await _has_forwarded_certificate(context):
@@ -58,7 +61,7 @@ async def _has_forwarded_certificate(context: Context) -> bool:
 
 
 def guards_for(rules: Rules) -> list[Guard]:
-    """What `auth=`, `login=` and `roles=` ask for."""
+    """Return the guards that a route's `auth=`, `login=` and `roles=` require."""
     guards: list[Guard] = [require_certificate] if rules.auth == "mtls" else []
     login = rules.login or BEARER
     if login.cookie:

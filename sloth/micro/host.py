@@ -1,4 +1,4 @@
-"""What every served app gets, a guest as well: probes, metrics, spans, and an orderly end of its streams."""
+"""Wraps every served app, also one of another framework, with probes, metrics, spans, and a graceful end of its streams."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class Host:
-    """An ASGI app around another. `verified`: the server lets in only clients with a certificate."""
+    """The ASGI app that wraps a served app. `verified` means that the server accepts only clients with a certificate."""
 
     def __init__(self, name: str, app: AsgiApp, openapi: Callable[[], Awaitable[Any]], *, verified: bool = False) -> None:
         self.name, self.ready, self.in_flight = name, False, 0
@@ -124,7 +124,7 @@ class Host:
             _find_series(self.name, method, _find_route(scope), status).observe(time.perf_counter() - began)
 
     async def answer_probe(self, scope: Scope, _: Receive, send: Send) -> None:
-        """An ASGI app with only the paths below `/-/`."""
+        """Serve only the paths below `/-/`, as an ASGI app."""
         path, kind, body = scope["path"], "text/plain", b"ok\n"
         if path == OPENAPI_PATH and self._document is None:
             self._document = await self._openapi()
@@ -188,7 +188,10 @@ class Host:
 
 
 async def _enter_guest(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool) -> Context:
-    """For a guest's logs and typed clients. Nothing is reset, because each request has a task of its own."""
+    """Set up the request context for an app of another framework, for its logs and typed clients.
+
+    Nothing is reset, because each request has its own task.
+    """
     await gateway.drop_unproven(scope)
     headers = read_headers(scope)
     CONTEXT.set(context := Context(headers, scope=scope))
@@ -207,7 +210,10 @@ async def _enter_guest(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool)
 
 
 def _find_route(scope: Scope) -> str:
-    """Never the path itself, or callers would choose how many series there are. Starlette and Litestar leave theirs, too."""
+    """Return the route template for metrics, also that of Starlette or Litestar.
+
+    Never the path itself, or callers could create any number of series.
+    """
     return scope.get(ROUTE) or getattr(scope.get("route"), "path", "") or scope.get("path_template") or "unmatched"
 
 

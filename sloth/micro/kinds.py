@@ -1,4 +1,4 @@
-"""Questions about a declared type, as `msgspec.inspect` describes it."""
+"""Helpers that inspect a declared type, as `msgspec.inspect` describes it."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def strip_none(info: types.Type) -> types.Type:
 
 
 def find_scalar(info: types.Type) -> Any:
-    """The annotation of a type without parts, less its constraints. None for any other type."""
+    """Return the annotation of a scalar type without its constraints, or None for any other type."""
     if isinstance(info, types.LiteralType):
         return Literal[info.values]
     return info.cls if isinstance(info, types.EnumType) else SCALARS.get(type(info))
@@ -51,12 +51,12 @@ def find_class(info: types.Type) -> Any:
 
 
 def is_simple(info: types.Type) -> bool:
-    """Whether a value is one text in a path, a query, a header or a form."""
+    """Return whether a value of this type is sent as a single string in a path, a query, a header or a form."""
     return all(find_scalar(choice) is not None and type(choice) not in _BINARY for choice in list_choices(info))
 
 
 def is_many(info: types.Type) -> bool:
-    """Whether a value is a key that a query repeats."""
+    """Return whether the type is a collection of simple values, which a query sends as a repeated key."""
     info = strip_none(info)
     return isinstance(info, types.CollectionType) and is_simple(info.item_type)
 
@@ -76,7 +76,7 @@ def walk_type(info: types.Type) -> Iterator[types.Type]:
 
 
 class Mismatch(ValueError):
-    """A value is not of its declared type. The text names places and types, never the value."""
+    """A value is not of its declared type. The message names the field's path and the types, never the value."""
 
     def __init__(self, reason: str, path: str = "") -> None:
         super().__init__(reason)

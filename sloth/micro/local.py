@@ -10,7 +10,7 @@ _created: dict[type[ServiceLike], App] = {}
 
 
 def find_local(service: type[ServiceLike]) -> App:
-    """The instance that is served; without one, an instance made without arguments, whose hooks never run."""
+    """Return the app of the served instance. If none is served, create an instance without arguments, whose hooks never run."""
     if app := SERVED.get(service):
         return app
     if service not in _created:

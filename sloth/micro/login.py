@@ -46,12 +46,12 @@ class Login(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknow
         return self.header.lower() or ("authorization" if self.prefix else "")
 
     def read_header(self, headers: Mapping[str, str]) -> str:
-        """Return the token of a header, or nothing. `Bearer` comes first."""
+        """Return the token from the headers, or "". `Authorization: Bearer` takes precedence."""
         token = _strip_prefix(headers.get("authorization", ""), "bearer")
         return token or _strip_prefix(headers.get(self.own_header, ""), self.prefix.lower())
 
     def read_cookie(self, headers: Mapping[str, str]) -> str:
-        """Return the token of the cookie, or nothing. Of two with one name, browsers send that of the longer path first."""
+        """Return the cookie's token, or "". Of two cookies with one name, browsers send the one with the longer path first."""
         for pair in headers.get("cookie", "").split(";") if self.cookie else ():
             name, equals, value = pair.strip(" \t").partition("=")
             if equals and name == self.cookie:
@@ -59,7 +59,7 @@ class Login(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknow
         return ""
 
     def is_cross_site(self, headers: Mapping[str, str]) -> bool:
-        """Whether a browser sent this for a page that is not trusted. No page can set or remove the headers that tell."""
+        """Return whether a browser sent the request for an untrusted page. No page can set or remove the headers checked."""
         origin, site = headers.get("origin", ""), headers.get("sec-fetch-site", "")
         if origin in self.origins:
             return False

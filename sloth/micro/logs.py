@@ -1,4 +1,4 @@
-"""Logs as JSON: one line for each record, whatever its text holds."""
+"""Formats logs as JSON, with one line for each log record even if the message has line breaks."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ _STANDARD = {*vars(logging.makeLogRecord({})), "message", "asctime"}
 
 
 class JsonFormatter(logging.Formatter):
-    """Adds the request's trace, and what was given as `extra`."""
+    """A log formatter that writes JSON, including the request's trace ids and the fields given as `extra`."""
 
     def __init__(self, service: str) -> None:
         super().__init__()
         self._service = service
 
     def format(self, record: logging.LogRecord) -> str:
-        """All that is not ASCII is escaped, so that no text can steer a terminal."""
+        """Return the log record as JSON. Non-ASCII characters are escaped, so that no text can control a terminal."""
         context = current()
         line = {
             "time": datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds"),

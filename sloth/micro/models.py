@@ -1,4 +1,4 @@
-"""pydantic's models among msgspec's types. pydantic is the project's dependency, so it is imported only once a model is seen."""
+"""Supports pydantic models inside msgspec types. pydantic is the user's dependency, so it is imported only for a model."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Mode = Literal["validation", "serialization"]
 
 
 class InvalidModel(Mismatch):
-    """All that pydantic found, without the inputs that its own message quotes."""
+    """The validation errors of a pydantic model, without the input values that pydantic's own message quotes."""
 
     def __init__(self, error: Any) -> None:
         self.mismatches = [
@@ -40,7 +40,7 @@ def walk_models(kind: Any, seen: set[type]) -> Iterator[Any]:
 
 
 def find_one_way_fields(kind: Any) -> Iterator[str]:
-    """Name the fields that would arrive as their defaults, because they are written under one name and read under another."""
+    """Yield the fields that are written under one name and read under another, and so would arrive as their defaults."""
     for model in walk_models(kind, set()):
         by_name = model.model_config.get("populate_by_name") or model.model_config.get("validate_by_name")
         for name, field in model.model_fields.items():
@@ -62,7 +62,7 @@ def read_model(kind: Any, plain: Any) -> Any:
 
 
 def to_model(kind: Any, value: Any) -> Any:
-    """The value itself, or a model from its keys or attributes. Raises InvalidModel."""
+    """Convert `value` to the model class `kind` by its keys or attributes, unless it is one already. Raises InvalidModel."""
     from pydantic_core import ValidationError
 
     try:
@@ -72,7 +72,7 @@ def to_model(kind: Any, value: Any) -> Any:
 
 
 def write_answer(kind: Any, model: Any) -> Any:
-    """Plain data by the declared class's serializer, which leaves out the fields of subclasses. Raises Mismatch."""
+    """Serialize a response model as its declared class, which omits the fields of subclasses. Raises Mismatch."""
     try:
         return kind.__pydantic_serializer__.to_python(model, mode="json", by_alias=True, warnings="error")
     except ValueError:
@@ -80,7 +80,7 @@ def write_answer(kind: Any, model: Any) -> Any:
 
 
 def write_argument(kind: Any, model: Any) -> Any:
-    """Plain data from which the receiver gets an equal model, with its secrets. Raises Mismatch."""
+    """Serialize a model, including its secrets, so that the receiver reads an equal model. Raises Mismatch."""
     from pydantic_core import to_jsonable_python
 
     # Unset fields stay unset, as a PATCH needs it, unless the receiver's defaults would differ.
@@ -111,7 +111,7 @@ def reveal_secrets(value: Any) -> Any:
 
 
 def _is_same(arrived: Any, sent: Any) -> bool:
-    """Compare in the declared fields. A model's own `==` also asks for its class and private attributes."""
+    """Compare two values by their declared fields only. A model's own `==` also compares its class and private attributes."""
     if is_model(type(arrived)):
         return isinstance(sent, type(arrived)) and all(_is_same(value, getattr(sent, name, None)) for name, value in arrived)
     if isinstance(arrived, (list, tuple)) and isinstance(sent, (list, tuple)):
@@ -122,7 +122,7 @@ def _is_same(arrived: Any, sent: Any) -> bool:
 
 
 def describe_models(modes: Iterable[tuple[Any, Mode]], ref_template: str) -> tuple[dict[Any, Any], dict[str, Any]]:
-    """The JSON Schema of each pair of model and mode, and the schemas that those refer to."""
+    """Return the JSON Schema of each pair of model and mode, and the shared definitions that these schemas refer to."""
     from pydantic.json_schema import models_json_schema
 
     schemas, shared = models_json_schema(list(modes), ref_template=ref_template)

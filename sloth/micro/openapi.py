@@ -1,4 +1,4 @@
-"""The OpenAPI 3.1 document of a class."""
+"""Generates the OpenAPI 3.1 document of a service class."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Document = dict[str, Any]
 
 
 def create_openapi(service: type[Service]) -> Document:
-    """Raises ConfigError with the mistakes of the class."""
+    """Return the OpenAPI document of a service class. Raises ConfigError that lists the mistakes in the class."""
     actions = service.actions()
     errors = {"application/json": read_error_type(service), PROBLEM_TYPE: Problem}
     inputs = [part.kind for action in actions for it in action.parameters for part in it.members or [it]]

@@ -1,4 +1,4 @@
-"""Events that are stored in the transaction of their request, and sent from there."""
+"""The transactional outbox: stores events in the database transaction of their request, then sends them to the broker."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _STOP_SECONDS = 2
 
 
 class _Row(msgspec.Struct):
-    """The JSON in users' tables: later releases must read it."""
+    """An event as stored in users' outbox tables, in JSON. Later releases must be able to read this format."""
 
     event: str
     data: msgspec.Raw
@@ -58,7 +58,7 @@ class Writer:
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)  # a connection runs one statement at a time
 
     async def write(self, name: str, message: Message) -> None:
-        """Raises Fault (413), and what the database raises."""
+        """Insert an event into the outbox table. Raises Fault (413) if it is too large, or the database's error."""
         row = msgspec.json.encode(_Row(name, msgspec.Raw(message.data), message.headers))
         if len(row) > self.max_bytes:
             report_unsent([name], "too large for the outbox", logging.ERROR)
@@ -70,7 +70,7 @@ class Writer:
 
     @contextmanager
     def collecting(self) -> Iterator[None]:
-        """Take what is published in the block. Raises RuntimeError if nothing will commit it."""
+        """Write the events published in the block to this transaction. Raises RuntimeError if they stay uncommitted."""
         outer = _WRITER.get()
         _WRITER.set(self)
         try:
@@ -96,7 +96,7 @@ def _reporting_rollback() -> Iterator[list[str]]:
 
 
 def _find_transaction(session: object) -> object:
-    """Return the open transaction of an SQLAlchemy session or connection, whose own `with` ends in a rollback."""
+    """Return the open transaction of an SQLAlchemy session or connection, whose own `with` block ends in a rollback."""
     inner: Any = getattr(session, "sync_session", None) or getattr(session, "sync_connection", session)
     return inner.get_transaction() if hasattr(inner, "get_transaction") else None
 
@@ -105,18 +105,21 @@ _WRITER: ContextVar[Writer | None] = ContextVar("sloth.micro.outbox", default=No
 
 
 def find_writer() -> Writer | None:
-    """Return the open transaction of the request in hand. A callee in this process and a later task only inherit it."""
+    """Return the writer of the current request's open transaction, or None.
+
+    An in-process callee or a later task merely inherits the writer, and gets None.
+    """
     writer = _WRITER.get()
     return writer if writer and writer.is_open and writer.context is CONTEXT.get() else None
 
 
 def list_outboxes() -> list[_Relay]:
-    """List those that run on this loop."""
+    """Return the outboxes that are running on the current event loop."""
     return resources().share(_Relay, list)
 
 
 class _Relay(ABC):
-    """Sends the rows of a table to the broker."""
+    """The base class of outboxes, which sends the rows of an outbox table to the broker."""
 
     max_event_bytes: ClassVar[int] = 1_000_000  # a row that the broker refuses would stay for ever
     _loop: asyncio.AbstractEventLoop | None = None  # while it is started
@@ -128,7 +131,7 @@ class _Relay(ABC):
     async def _delete_rows(self, ids: Sequence[str]) -> None: ...
 
     def start(self) -> None:
-        """Begin to send the rows, also those of other replicas. Raises ConfigError."""
+        """Start sending the table's rows, including the rows of other replicas. Raises ConfigError."""
         self._broker = open_broker()
         self._wake, self._sending = asyncio.Event(), asyncio.Lock()
         self._is_stopping = False
@@ -138,7 +141,7 @@ class _Relay(ABC):
         list_outboxes().append(self)
 
     async def stop(self) -> None:
-        """Send the last rows. Those that take too long stay in the table."""
+        """Send the remaining rows and stop. Rows that take too long to send stay in the table."""
         list_outboxes().remove(self)
         self._loop = None
         self._is_stopping = True
@@ -152,7 +155,7 @@ class _Relay(ABC):
         return self._loop
 
     async def flush(self) -> None:
-        """Send the rows that are due. Raises ConnectionError, and what the database raises."""
+        """Send the rows that are due. Raises ConnectionError, or the database's error."""
         async with self._sending:
             claimed = _BATCH
             while claimed >= _BATCH:
@@ -200,7 +203,7 @@ class _Relay(ABC):
 
 
 class Outbox(_Relay, Generic[C]):
-    """A table of events with the columns id, event and due. A subclass has the three statements for its connection `C`."""
+    """A table of events with the columns id, event and due. Subclasses implement insert, claim and delete for connection `C`."""
 
     @abstractmethod
     async def insert(self, connection: C, id: str, event: str) -> None:
@@ -208,7 +211,7 @@ class Outbox(_Relay, Generic[C]):
 
     @abstractmethod
     async def claim(self, limit: int, now: float, until: float) -> Mapping[str, str]:
-        """Make the first rows that are due by `now` due at `until`, and commit. Return their events by id."""
+        """Postpone up to `limit` rows that are due by `now` to `until`, and commit. Return their events by id."""
 
     @abstractmethod
     async def delete(self, ids: Sequence[str]) -> None:
@@ -234,7 +237,7 @@ class Outbox(_Relay, Generic[C]):
 
 
 class SyncOutbox(_Relay, Generic[C]):
-    """An Outbox for a synchronous driver. `insert` runs in the thread of its transaction, to which some drivers bind it."""
+    """An Outbox for a synchronous driver. `insert` runs in the transaction's thread, because some drivers require that."""
 
     @abstractmethod
     def insert(self, connection: C, id: str, event: str) -> None:
@@ -242,7 +245,7 @@ class SyncOutbox(_Relay, Generic[C]):
 
     @abstractmethod
     def claim(self, limit: int, now: float, until: float) -> Mapping[str, str]:
-        """Make the first rows that are due by `now` due at `until`, and commit. Return their events by id."""
+        """Postpone up to `limit` rows that are due by `now` to `until`, and commit. Return their events by id."""
 
     @abstractmethod
     def delete(self, ids: Sequence[str]) -> None:

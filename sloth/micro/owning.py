@@ -1,4 +1,4 @@
-"""An ASGI app that owns a prefix: what it claims, and the guard that keeps those requests from handlers with rules.
+"""Lets an ASGI app own a path prefix, and keeps requests through that prefix away from handlers that have their own rules.
 
 The gateway cannot know every spelling that leads to a handler: `root_path`, converters and middleware add their own. During
 a rollout it also has the routes of another version. So the process that has the handler decides.
@@ -38,7 +38,7 @@ log = logging.getLogger("sloth.micro")
 
 
 def claim_prefixes(app: Any, document: Document, claims: Sequence[Route]) -> tuple[list[Route], list[Refusal]]:
-    """Give each claim of a prefix the rules of the whole document, or refuse it."""
+    """Apply the OpenAPI document's top-level rules to each claimed prefix. Return the routes and the refusals."""
     try:
         claims = [with_extensions(each, [document.get(OPENAPI_EXTENSION, {})]) for each in claims]
     except (ValueError, msgspec.ValidationError) as error:
@@ -52,7 +52,7 @@ def claim_prefixes(app: Any, document: Document, claims: Sequence[Route]) -> tup
 
 
 def may_hide_document(app: Any) -> bool:
-    """Tell whether an app whose document was not found may still have one, with rules for all of its paths."""
+    """Return whether an app whose OpenAPI document was not found may still have one, with rules for all of its paths."""
     app, litestar = unwrap(app)[-1], sys.modules.get("litestar")
     if hasattr(app, "routes"):
         return bool(litestar and isinstance(app, litestar.Litestar))
@@ -61,7 +61,7 @@ def may_hide_document(app: Any) -> bool:
 
 
 def allow_uploads(route: Route, document: Document, prefixes: Sequence[str]) -> Route:
-    """Lift the size limit of an owned route. JSON and plain forms keep it: frameworks read those into memory."""
+    """Lift the body size limit of an owned route, except for JSON and plain forms, which frameworks read into memory."""
     is_owned = any(is_under(route.path, prefix) for prefix in prefixes)
     if route.max_body or not is_owned or not (route.owns or route.method in ("POST", "PUT", "PATCH")):
         return route
@@ -74,7 +74,7 @@ def allow_uploads(route: Route, document: Document, prefixes: Sequence[str]) -> 
 
 
 def list_left_out(app: Any, routes: Sequence[Route]) -> list[str]:
-    """Name the paths that the app answers and the gateway has no route for."""
+    """Return the paths that the app serves but for which the gateway has no route."""
     app = unwrap(app)[-1]
     routed = {(shape_of(each.path), each.websocket) for each in routes if not each.owns}
     paths = [each.path for each in list_handlers(app) if (shape_of(each.path), each.websocket) not in routed]
@@ -114,7 +114,10 @@ def _list_guardable_kinds() -> tuple[Any, ...]:
 
 @cache
 def _guard_handlers(kind: Any) -> None:
-    """Guard the class, once: that also covers the routes of an app which a wrapper hides."""
+    """Patch a FastAPI route class to respond 404 to owned-prefix requests for handlers with rules.
+
+    Patching the class, once, also covers the routes of an app that a wrapper hides.
+    """
     handle = kind.handle
 
     def guarded(route: Any, scope: Scope, receive: Receive, send: Send) -> Any:
@@ -126,7 +129,7 @@ def _guard_handlers(kind: Any) -> None:
 
 
 def _identify(route: Any) -> int:
-    """Identify a WebSocket by its function, because `include_router` copies its route."""
+    """Return the id of a route. A WebSocket is identified by its function, because `include_router` copies its route."""
     return id(route if hasattr(route, "methods") else route.endpoint)
 
 
@@ -135,7 +138,7 @@ def _has_rules(part: Document | None) -> bool:
 
 
 def _find_closed_handlers(app: Any, document: Document) -> tuple[set[int], list[Refusal]]:
-    """Return the handlers of routes with rules of their own, and refuse the rules that no guard could keep."""
+    """Return the ids of the handlers that have their own rules, and a refusal for each rule that no guard could enforce."""
     routes, refusals = routes_from_openapi("", document)
     handlers = list(list_handlers(unwrap(app)[-1]))
     closed: set[int] = set()

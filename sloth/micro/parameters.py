@@ -1,4 +1,4 @@
-"""How one argument is written and read. What would not read back the same is not sent."""
+"""Serializes and parses the arguments of a call. A value that would be read back differently is not sent."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Place = Literal["path", "query", "header", "form", "body", "messages"]
 
 @dataclass(frozen=True)
 class Parameter:
-    """`key` is its name on the wire. For `messages`, `kind` is the type of one message."""
+    """A handler's parameter. `key` is its name on the wire. For `messages`, `kind` is the type of one message."""
 
     name: str
     key: str
@@ -44,12 +44,12 @@ class Parameter:
 
     @cached_property
     def info(self) -> types.Type:
-        """The description of its type."""
+        """msgspec's description of the parameter's type."""
         return types.type_info(self.kind)
 
     @cached_property
     def takes_files(self) -> bool:
-        """Whether its type has a File."""
+        """Whether the parameter's type contains a File."""
         return any(find_class(part) is File for part in walk_type(self.info))
 
     @cached_property
@@ -61,11 +61,11 @@ class Parameter:
         return create_shape(self.kind, is_argument=True)
 
     def refuse(self, reason: str) -> Fault:
-        """A 422 that names this parameter."""
+        """Return a 422 Fault that names this parameter."""
         return refuse_fields([FieldError(self.key, reason)])
 
     def read(self, values: list[Any] | None) -> Any:
-        """The argument for what the path, the query, a header or the form has under its key. Raises Fault (400, 422)."""
+        """Parse the argument from this key's `values` in the path, query, header or form. Raises Fault (400, 422)."""
         if values and self.place == "form":
             values = self._read_inputs(values)
         if not values:
@@ -80,7 +80,7 @@ class Parameter:
         return self._convert(values if self.many else values[0])
 
     def decode(self, data: bytes, codec: Codec) -> Any:
-        """The value of a body or a message. Raises Fault (400, 422)."""
+        """Decode a request body or a message into the argument. Raises Fault (400, 422)."""
         try:
             value = codec.decode(data, self.kind)
             if self._may_be_nan(codec):
@@ -92,7 +92,7 @@ class Parameter:
         return value
 
     def absent(self) -> Any:
-        """The value when the request has none. Raises Fault (422)."""
+        """Return the value to use when the request omits the parameter. Raises Fault (422) if it is required."""
         if self.default is not REQUIRED:
             return copy.deepcopy(self.default) if self.many or self.place == "body" else self.default
         if self.many:  # a query cannot tell an empty list from none
@@ -102,14 +102,14 @@ class Parameter:
         raise self.refuse(f"required in the {self.place}")
 
     def encode(self, value: Any, codec: Codec) -> bytes:
-        """The body or the message for a value. Raises Fault (422)."""
+        """Encode `value` as a request body or a message. Raises Fault (422)."""
         try:
             return codec.encode(self._shape(value))
         except UNREADABLE as error:
             raise self._explain(read_error(error)) from None
 
     def write(self, value: Any) -> list[Any]:
-        """The texts or files from which `read` gives this value. Raises Fault (422)."""
+        """Serialize `value` to the strings or files that `read` parses back into the same value. Raises Fault (422)."""
         try:
             meant = value if value is None or value is UNSET else self._cut(value)
             items = [] if meant is None or meant is UNSET else list(meant) if self.many else [meant]
@@ -139,7 +139,7 @@ class Parameter:
         return JSON.encode(plain).decode() if plain is None or isinstance(plain, bool) else str(plain)
 
     def _read_inputs(self, values: list[Any]) -> list[Any]:
-        """Follow browsers: a number that was left blank is an empty text."""
+        """Drop blank form values unless the type is a string, because browsers send a blank number as an empty string."""
         if types.StrType not in self._parts:
             values = [value for value in values if value != ""]
         if any(isinstance(value, File) != self.takes_files for value in values):
@@ -166,7 +166,10 @@ class Parameter:
         return msgspec.convert(respelled, self.kind, strict=False)
 
     def _may_be_nan(self, codec: Codec) -> bool:
-        """JSON has `NaN` only as a text: for a Decimal, in a model, or as the key of a dict."""
+        """Return whether a decoded value could hold NaN.
+
+        In JSON, `NaN` exists only as a string: for a Decimal, in a model, or as the key of a dict.
+        """
         parts = self._parts
         if types.DecimalType in parts or types.CustomType in parts:
             return True
@@ -185,7 +188,7 @@ class Parameter:
 
 
 def read_parameters(parameters: Iterable[Parameter], places: Mapping[str, Fields]) -> dict[str, Any]:
-    """The arguments by name. Raises Fault: 400, or 422 with every wrong one."""
+    """Parse a request's arguments, and return them by name. Raises Fault: 400, or 422 that lists every invalid argument."""
     arguments, errors = {}, []
     for parameter in parameters:
         try:

@@ -1,4 +1,4 @@
-"""Calls that nobody awaits. A coroutine is true, so `if not rights.is_admin():` would admit everybody."""
+"""Detects calls that are never awaited. A coroutine is truthy, so `if not permissions.is_admin():` would allow everybody."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class PendingCall(Coroutine[Any, Any, Any]):
-    """A coroutine that cannot be taken for its result, and that fails its request if it never runs."""
+    """A coroutine that raises if it is used like its result, and that fails its request if it is never awaited."""
 
     def __init__(
         self, start: Callable[[], Coroutine[Any, Any, Any]], name: str, on_discard: Callable[[], None] | None = None
@@ -91,7 +91,10 @@ def watch_calls_with(on_discard: Callable[..., None]) -> Callable[[F], F]:
 
 
 class _WatchedFunction:
-    """Passes for the `async def` itself, which mocks and background tasks ask for. Python 3.11 cannot mark a `def` as one."""
+    """A wrapper that poses as the `async def` it wraps.
+
+    Mocks and background tasks check for an `async def`, and Python 3.11 cannot mark a plain `def` as one.
+    """
 
     def __init__(self, function: Callable[..., Any], on_discard: Callable[..., None] | None = None) -> None:
         self._function = function

@@ -39,7 +39,7 @@ async def background(work: Coroutine[Any, Any, T]) -> AsyncIterator[asyncio.Task
 
 
 class Resources:
-    """What one loop holds. `stack` is closed when the loop ends."""
+    """The shared objects and tasks of one event loop. `stack` is closed when the loop ends."""
 
     def __init__(self) -> None:
         self.stack = AsyncExitStack()
@@ -47,7 +47,7 @@ class Resources:
         self._task = spawn(self._close_at_end())
 
     def share(self, key: Hashable, create: Callable[[], T]) -> T:
-        """The object of this key, created at its first use."""
+        """Return the shared object for `key`, calling `create` on first use."""
         if key not in self._shared:
             self._shared[key] = create()
         found: T = self._shared[key]
@@ -67,7 +67,7 @@ class Resources:
 
 
 def resources() -> Resources:
-    """Those of the running loop."""
+    """Return the resources of the running event loop."""
     loop = asyncio.get_running_loop()
     if loop not in _BY_LOOP:
         _BY_LOOP[loop] = Resources()

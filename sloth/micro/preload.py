@@ -13,7 +13,7 @@ from sloth.micro.brokers import NATS_SCHEMES
 
 
 def preload_libraries() -> None:
-    """Import what events, typed clients and an issuer's keys need, where they are in use. Nothing is connected."""
+    """Import the libraries for events, typed clients and remote JWKS keys, if they are in use. No connection is opened."""
     if os.environ.get("SLOTH_BROKER", "").strip().startswith(NATS_SCHEMES):
         import_module("sloth.micro.brokers.nats")
     has_clients = "sloth.micro.client" in sys.modules

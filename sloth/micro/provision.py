@@ -1,4 +1,4 @@
-"""Values that belong to one request, such as its transaction or its user: `db: Connection = provided(transaction)`."""
+"""Injects per-request values, such as a transaction or a user, into handlers: `db: Connection = provided(transaction)`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ COMMIT_SECONDS = 10
 
 @dataclass(frozen=True)
 class Provided:
-    """The default of a parameter that no caller can give."""
+    """The default value that marks a parameter as injected, so that no caller can pass it."""
 
     function: Any
 
@@ -38,13 +38,13 @@ def provided(function: Callable[..., Iterator[T] | _GeneratorContextManager[T]])
 @overload
 def provided(function: Callable[..., T]) -> T: ...
 def provided(function: Any) -> Any:
-    """Give a parameter what this function returns or yields. Its code after `yield` runs before the answer leaves."""
+    """Inject the value that `function` returns or yields into a parameter. Code after `yield` runs before the response."""
     return Provided(function)
 
 
 @dataclass(frozen=True)
 class Recipe:
-    """How one value is made."""
+    """Describes how one provided value is created: the provider function and its dependencies."""
 
     function: Any
     call: Callable[..., Any]
@@ -55,14 +55,14 @@ class Recipe:
 
 
 def walk_recipes(recipes: Mapping[str, Recipe]) -> Iterator[Recipe]:
-    """Yield the recipes, and all that they need."""
+    """Yield each recipe and, recursively, the recipes that it depends on."""
     for recipe in recipes.values():
         yield recipe
         yield from walk_recipes(recipe.needs)
 
 
 def read_recipes(service: type, function: Any, users: tuple[Any, ...] = ()) -> dict[str, Recipe]:
-    """The recipes of a function's provided parameters. Raises TypeError."""
+    """Return the recipe of each `provided(...)` parameter of `function`, by name. Raises TypeError."""
     parameters = read_signature(function).parameters.values()
     return {it.name: _read_recipe(service, it.default.function, users) for it in parameters if isinstance(it.default, Provided)}
 
@@ -102,7 +102,10 @@ async def provide(
     hold_events: bool = True,
     thread: RequestThread | None = None,
 ) -> AsyncIterator[dict[str, Any]]:
-    """Yield the values by name, and end them in reverse order. Events wait for that, and are dropped after a failure."""
+    """Yield the provided values by name, and close them in reverse order.
+
+    Events are held until then, and are dropped after a failure.
+    """
     given = {"self": service, "context": context}
     made: dict[Any, Any] = {}
     held: list[HeldEvent] = []
@@ -145,14 +148,17 @@ async def provide(
 
 
 def _convert_exit(error: BaseException) -> None:
-    """Raise RuntimeError for SystemExit, which in a task would end the event loop."""
+    """Raise RuntimeError if `error` is SystemExit, because SystemExit in a task would end the event loop."""
     if isinstance(error, SystemExit):
         raise RuntimeError("the function called exit()") from error
 
 
 @contextmanager
 def _postpone_deadline(context: Context) -> Iterator[None]:
-    """Let a commit end. If it is cancelled, the database may still store the rows, but their events are dropped."""
+    """Extend the request's deadline so that a commit can finish.
+
+    After a cancelled commit, the database may still store the rows, but their events are dropped.
+    """
     timer = context.timer
     if timer is None or timer.expired() or (when := timer.when()) is None:
         yield
@@ -199,7 +205,7 @@ async def _enter_in_thread(stack: AsyncExitStack, create: Callable[[], Any], thr
 
 
 async def _release(held: list[HeldEvent]) -> bool:
-    """Send the events, and return whether the broker took all."""
+    """Publish the held events, and return whether the broker accepted all of them."""
     complete, waiting = True, iter(held)
     try:
         for event in waiting:

@@ -33,7 +33,10 @@ def _is_pydantic_note(note: Any) -> bool:
 
 
 def _is_field(note: Any) -> bool:
-    """FastAPI's `Header()` and `Query()` are subclasses, whose place pydantic would ignore."""
+    """Return whether `note` is exactly a FieldInfo.
+
+    FastAPI's `Header()` and `Query()` are subclasses, whose location in the request pydantic would ignore.
+    """
     return (type(note).__module__, type(note).__name__) == ("pydantic.fields", "FieldInfo")
 
 
@@ -44,7 +47,7 @@ def _has_pydantic_class(kind: Any) -> bool:
 
 
 class PydanticType:
-    """A simple type, or a list of one. Raises TypeError with the reason why it cannot be a parameter."""
+    """A simple type, or a list of one, that pydantic validates. Raises TypeError with the reason if it cannot be a parameter."""
 
     def __init__(self, kind: Any, default: Any) -> None:
         for note in list_notes(kind):
@@ -92,7 +95,7 @@ class PydanticType:
         return field
 
     def create_parameter(self, name: str, key: str, place: Place) -> Parameter:
-        """Return the parameter. For msgspec its type is `Any` with pydantic's schema. Raises TypeError."""
+        """Create a Parameter of this type, which msgspec sees as `Any` with pydantic's schema. Raises TypeError."""
         if self.is_list and place in ("path", "header"):
             raise TypeError(f"is in the {place}, which takes no list")
         if place == "path" and key != name:
@@ -110,7 +113,7 @@ def _list_choices(schema: Schema) -> Iterator[Schema]:
 
 
 def _inline(schema: Any, definitions: Schema) -> Any:
-    """Replace references, as to an enum, by what they name."""
+    """Replace each `$ref` in a JSON Schema, such as a reference to an enum, with its definition."""
     if isinstance(schema, list):
         return [_inline(item, definitions) for item in schema]
     if not isinstance(schema, dict):
@@ -121,7 +124,10 @@ def _inline(schema: Any, definitions: Schema) -> Any:
 
 @dataclass(frozen=True, kw_only=True)
 class _PydanticParameter(Parameter):
-    """A client sends what it was given, not what validators make of it: the service would apply them a second time."""
+    """A parameter that pydantic validates.
+
+    A client sends the value as given, because the service would otherwise apply the validators a second time.
+    """
 
     declared: PydanticType
 
@@ -164,7 +170,7 @@ class _PydanticParameter(Parameter):
         return plain
 
     def _serialize(self, item: Any) -> Any:
-        """Write an instance of a class that only the declared type knows."""
+        """Serialize an instance of a custom class, which only the declared type's adapter can handle."""
         is_list = self.declared.is_list
         plain = self.declared.adapter.dump_python([item] if is_list else item, mode="json", warnings="error")
         return plain[0] if is_list else plain

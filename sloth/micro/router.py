@@ -19,7 +19,7 @@ class _Node:
 
 
 class Router:
-    """A literal segment wins over a parameter, from left to right."""
+    """Maps a request's method and path to an action. From left to right, a literal segment wins over a parameter."""
 
     def __init__(self, actions: Iterable[Action]) -> None:
         self._root = _Node()
@@ -35,7 +35,7 @@ class Router:
                 node.actions["HEAD"] = action
 
     def find(self, method: str, raw_path: bytes) -> tuple[Action, list[str]]:
-        """The action and the values of the path's parameters. Raises Fault (404, 405)."""
+        """Return the action for a request, and the values of its path parameters. Raises Fault (404, 405)."""
         path = raw_path.decode(errors="surrogateescape")
         segments = path.split("/")
         if "%" in path:  # after the split, so that `%2F` stays inside its segment

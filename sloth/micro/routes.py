@@ -55,7 +55,10 @@ _BYTES = {"B": 1, "kB": 10**3, "KB": 10**3, "MB": 10**6, "KiB": 2**10, "MiB": 2*
 
 
 class Rules(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """What holds for one route. Durations and rates are as users write them: `30s`, `10/s`."""
+    """The rules of one route, such as auth, rate limit and timeout.
+
+    Durations and rates are as users write them: `30s`, `10/s`.
+    """
 
     roles: tuple[str, ...] = ()  # the caller needs one of them
     auth: Literal["", "jwt", "optional", "mtls"] = ""  # roles imply `jwt`
@@ -75,7 +78,7 @@ class Rules(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknow
 
 
 class Route(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """`path` is a template such as `/users/{id}`. `source` is where it was written: `shop/users.py:14`."""
+    """A route of a service. `path` is a template such as `/users/{id}`. `source` is its definition: `shop/users.py:14`."""
 
     service: str
     method: str
@@ -105,7 +108,7 @@ class Route(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknow
 
     @property
     def limits_by_address(self) -> bool:
-        """Whether its limit needs callers' addresses. They also stand in for a missing token or header."""
+        """Whether the rate limit needs the caller's address, which is also the fallback for a missing token or header."""
         return bool(self.rules.limit_by) and not (self.rules.limit_by == "caller" and self.needs_token)
 
 
@@ -128,12 +131,12 @@ def parse_duration(text: str, *, days: int = 1) -> float:
 
 
 def _read_seconds(text: str) -> float:
-    """Parse sloth's one grammar; services also take `min` for `m`. Raises ValueError."""
+    """Parse a duration into seconds with sloth's common syntax, and also accept `min` for `m`. Raises ValueError."""
     return durations.parse_duration(text.replace("min", "m"))
 
 
 def parse_size(text: str) -> int:
-    """Bytes of `64KiB` or `10MB`. Raises ValueError."""
+    """Parse a size such as `64KiB` or `10MB` into bytes. Raises ValueError."""
     found = re.fullmatch(rf"([1-9][0-9]{{0,9}}) ?({'|'.join(_BYTES)})", text)
     if not found or int(found[1]) * _BYTES[found[2]] > 2**30:
         raise ValueError(f"{text!r} is not a size up to 1024MiB, such as '64KiB' or '10MB'")
@@ -141,7 +144,7 @@ def parse_size(text: str) -> int:
 
 
 def parse_rate(text: str) -> tuple[int, int]:
-    """Requests and seconds of `10/s`, `100/m` or `5/10s`. Raises ValueError."""
+    """Parse a rate such as `10/s`, `100/m` or `5/10s` into requests and seconds. Raises ValueError."""
     found = re.fullmatch(r"([1-9][0-9]{0,8})/([1-9][0-9]{0,4})?(s|min|m|h|d)", text)
     seconds = int(found[2] or 1) * int(_read_seconds(f"1{found[3]}")) if found else 0
     if not found or seconds > _DAY:
@@ -150,7 +153,7 @@ def parse_rate(text: str) -> tuple[int, int]:
 
 
 def check_path(path: str) -> str:
-    """Why this is not a path template, or nothing."""
+    """Return the reason why `path` is not a valid path template, or an empty string."""
     fixed, parameters = PARAMETER.sub("x", path), list(PARAMETER.finditer(path))
     faults = {
         f"is longer than {MAX_PATH} characters": len(path) > MAX_PATH,
@@ -169,13 +172,13 @@ def check_path(path: str) -> str:
 
 
 def check_prefix(prefix: str) -> str:
-    """Why routes cannot be served below this path, or nothing."""
+    """Return the reason why routes cannot be served below `prefix`, or an empty string."""
     valid = len(prefix) <= 100 and re.fullmatch(r"(/[A-Za-z0-9][A-Za-z0-9_.-]*)*", prefix)
     return "" if valid else f"{prefix[:100]!r} is not a prefix such as /staging"
 
 
 def check_route(route: Route) -> list[str]:
-    """Every reason why no gateway could serve this route."""
+    """Validate a route, and return every reason why no gateway could serve it."""
     reasons = [check_path(route.path), *_check_rules(route), *_check_callers(route.rules)]
     if route.max_body < 0:
         reasons.append("max_body: must not be negative")
@@ -223,7 +226,7 @@ def _check_callers(rules: Rules) -> Iterator[str]:
 
 
 def find_forgotten_logins(routes: list[Route]) -> Iterator[str]:
-    """Name the optional routes of a project that would take the logged-in users of its other services for strangers."""
+    """Yield a message for each optional-auth route that would treat users logged in to the project's services as anonymous."""
     public = [route for route in routes if not (route.rules.internal or route.implied)]
     with_login = sorted({route.service for route in public if route.rules.login not in (None, BEARER)})
     for route in public if with_login else ():
@@ -235,7 +238,7 @@ def find_forgotten_logins(routes: list[Route]) -> Iterator[str]:
 
 
 def find_misspellings(part: Mapping[Any, Any]) -> Iterator[str]:
-    """Name the keys in a part of an OpenAPI document that were meant as rules, and would have no effect."""
+    """Yield a message for each key in a part of an OpenAPI document that looks like a rule but would have no effect."""
     for key, value in part.items():
         if key in (OPENAPI_EXTENSION, "x-sloth-stream", "x-sloth-guards"):
             continue
@@ -246,7 +249,7 @@ def find_misspellings(part: Mapping[Any, Any]) -> Iterator[str]:
 
 
 def routes_from_openapi(service: str, document: Any, source: str = "") -> tuple[list[Route], list[Refusal]]:
-    """The routes of an OpenAPI document, and the operations that are refused. Raises ValueError for anything but such a document.
+    """Return an OpenAPI document's routes and its refused operations. Raises ValueError if it is not such a document.
 
     `x-sloth` may stand at the document, a path or an operation; of each rule the innermost counts.
     """
@@ -273,7 +276,7 @@ def routes_from_openapi(service: str, document: Any, source: str = "") -> tuple[
 
 
 def with_extensions(route: Route, extensions: list[Any]) -> Route:
-    """Apply the values of `x-sloth`, the outermost first. Raises ValueError, ValidationError."""
+    """Return `route` with the `x-sloth` values applied, the outermost first. Raises ValueError or ValidationError."""
     fields = {name: value for each in msgspec.convert(extensions, list[dict[str, Any]]) for name, value in each.items()}
     websocket = msgspec.convert(fields.pop("websocket", False), bool)
     size = msgspec.convert(fields.pop("max_body", ""), str)

@@ -17,7 +17,10 @@ Schema = dict[str, Any]
 
 
 class Schemas:
-    """A model may have two schemas, because answers have its computed fields and lack its excluded ones."""
+    """The JSON Schemas of a service's input and output types.
+
+    A pydantic model may have two, because responses include its computed fields and omit its excluded fields.
+    """
 
     def __init__(self, inputs: Sequence[Any], outputs: Sequence[Any]) -> None:
         self._kinds = [*inputs, *outputs]
@@ -34,11 +37,11 @@ class Schemas:
         self.components |= components
 
     def find_input(self, kind: Any) -> Schema:
-        """The schema of an argument."""
+        """Return the schema of an argument type."""
         return self._inputs[id(kind)]
 
     def find_output(self, kind: Any) -> Schema:
-        """The schema of an answer."""
+        """Return the schema of a response type."""
         return self._outputs[id(kind)]
 
     def _describe(self, mode: Mode) -> tuple[dict[int, Schema], dict[str, Schema]]:

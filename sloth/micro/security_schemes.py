@@ -1,4 +1,4 @@
-"""A route's login and guards in OpenAPI's words, for the documents of services and of the gateway."""
+"""Describes a route's login and guards as OpenAPI security schemes, for the documents of services and of the gateway."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ _MAX_WAYS = 16  # a document's `security` is copied to each of its routes
 
 
 def describe_guards(guards: Iterable[Any]) -> Schemes:
-    """Name own guards. One tells what it reads in its attribute `security_scheme`."""
+    """Map the name of each custom guard to its `security_scheme` attribute, which declares the credential that it reads."""
     return {getattr(each, "__name__", type(each).__name__): getattr(each, "security_scheme", {}) for each in guards}
 
 
 def read_guards(operation: Any) -> Schemes:
-    """Return the own guards of an operation in a document that is not trusted."""
+    """Return the custom guards of an operation in an untrusted OpenAPI document."""
     found = operation.get(GUARDS_EXTENSION) if isinstance(operation, dict) else None
     return {name: each for name, each in found.items() if isinstance(each, dict)} if isinstance(found, dict) else {}
 
 
 def describe_security(rules: Rules, guards: Mapping[str, dict[str, str]], schemes: Schemes) -> Security:
-    """Return the ways to pass, of which a caller needs one. The schemes that they name are added to `schemes`."""
+    """Return a route's OpenAPI security alternatives, of which a caller needs one. Their schemes are added to `schemes`."""
     always = {f"guard.{name}": scheme for name, scheme in guards.items() if scheme}
     if rules.auth == "mtls":
         always["mtls"] = {"type": "mutualTLS"}
@@ -41,7 +41,7 @@ def describe_security(rules: Rules, guards: Mapping[str, dict[str, str]], scheme
 
 
 def import_security(operation: Mapping[str, Any], document: Mapping[str, Any], prefix: str, schemes: Schemes) -> Security:
-    """Return an app's own `security`, and add its schemes to `schemes`. A malformed document raises."""
+    """Return an app's own `security` requirements, and add their schemes to `schemes`. Raises if the document is malformed."""
 
     def register(name: str) -> str:
         scheme = {**document["components"]["securitySchemes"][name]}
@@ -54,7 +54,10 @@ def import_security(operation: Mapping[str, Any], document: Mapping[str, Any], p
 
 
 def combine_security(gateway: Security, app: Security) -> Security:
-    """Return the ways to pass both. A Service's document only repeats the gateway's."""
+    """Return the security alternatives that satisfy both the gateway and the app.
+
+    A Service's document only repeats the gateway's alternatives.
+    """
     if gateway == app or not (gateway and app):
         return gateway or app
     return [first | second for first in gateway for second in app]

@@ -59,7 +59,7 @@ def _cannot_serve(summary: str, detail: object) -> ConfigError:
 
 
 def _read_tls() -> dict[str, Any]:
-    """Granian's arguments. The files are tried here, because granian panics at one that is wrong."""
+    """Return granian's TLS arguments from the environment. The files are tested first, because granian panics on a bad file."""
     cert, key, authority = (os.environ.get(f"SLOTH_TLS_{name}") for name in ("CERT", "KEY", "CA"))
     if not (cert or key):
         return {}
@@ -77,7 +77,10 @@ def _read_tls() -> dict[str, Any]:
 
 
 def _claim(host: str, port: int) -> str:
-    """The address to bind. granian sets SO_REUSEPORT, so it would share a port with another service without a word."""
+    """Return the address to bind, after checking that the port is free.
+
+    granian sets SO_REUSEPORT, so it would silently share a port with another service.
+    """
     try:
         family, *_, address = min(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM), key=lambda found: found[0])
         if not 0 < port < 65536:
@@ -89,7 +92,7 @@ def _claim(host: str, port: int) -> str:
 
 
 async def _listen(stack: AsyncExitStack, app: AsgiApp, address: str, port: int, grace: float, **tls: Any) -> None:
-    """Open the port. When the stack unwinds it is closed, and answers under way are sent to their end."""
+    """Start a server on the port. When `stack` unwinds, the port is closed and responses in progress are completed."""
     server = Server(
         app,
         address,
@@ -125,7 +128,10 @@ async def _listen(stack: AsyncExitStack, app: AsgiApp, address: str, port: int, 
 
 
 async def serve(target: Target, options: argparse.Namespace, until: Callable[[Host], Awaitable[object]] | None = None) -> None:
-    """Starts in this order and stops in the reverse: hooks and subscriptions, port, registry, readiness. Raises SlothError."""
+    """Serve `target` until it is stopped.
+
+    Hooks and subscriptions, port, registry and readiness start in this order, and stop in reverse. Raises SlothError.
+    """
     stopping = asyncio.Event()
     loop = asyncio.get_running_loop()
     tls, address = _read_tls(), _claim(options.host, options.port)
@@ -157,7 +163,7 @@ async def serve(target: Target, options: argparse.Namespace, until: Callable[[Ho
 
 
 def _find_advertised(address: str, port: int) -> str:
-    """Where others reach this replica: SLOTH_ADVERTISE, else the address that is bound, else that of the host's name."""
+    """Return the address at which others reach this replica: SLOTH_ADVERTISE, else the bound address, else the host's own."""
     given = os.environ.get("SLOTH_ADVERTISE", "").strip()
     if "://" in given or re.fullmatch(r"([^:]+|\[.+\]):\d+", given):
         return given
@@ -166,7 +172,10 @@ def _find_advertised(address: str, port: int) -> str:
 
 
 def _find_own_address() -> str:
-    """A pod's name resolves only inside the pod. On a laptop the name may lead to the loopback, which is of no use to others."""
+    """Return this host's IP address, because a pod's name resolves only inside the pod.
+
+    Falls back to the host name if the address is the loopback, as on some laptops, which others cannot use.
+    """
     name = socket.gethostname()
     with suppress(OSError):
         if not (address := socket.gethostbyname(name)).startswith("127."):
@@ -180,7 +189,7 @@ async def _close_streams(host: Host, grace: float) -> None:
 
 
 def main(words: list[str]) -> int:
-    """Returns the exit code."""
+    """Serve the target named on the command line, and return the exit code."""
     options = _parse(words)
     try:
         target = Target(options.target)

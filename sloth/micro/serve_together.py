@@ -25,7 +25,7 @@ _LAST_REQUEST_SECONDS = 0.25  # for those that the gateway sent just before it s
 
 
 async def _serve_all(ports: dict[Target, int]) -> None:
-    """No service stops while another may still call it."""
+    """Serve each target on its port. No service stops while another may still call it."""
     loop, stopping, idle = asyncio.get_running_loop(), asyncio.Event(), asyncio.Event()
     hosts: list[Host] = []
 
@@ -46,7 +46,7 @@ async def _serve_all(ports: dict[Target, int]) -> None:
 
 
 def main(project: str, *words: str) -> int:
-    """Returns the exit code."""
+    """Serve the project's services, given as `module:Name=PORT`, and return the exit code."""
     try:
         ports = {Target(text): int(port) for text, port in (word.split("=") for word in words)}
         start_logging(project)

@@ -1,4 +1,4 @@
-"""Ends a guest's server-sent events when the service stops. A browser then connects again, to another replica."""
+"""Ends an ASGI app's server-sent event streams when the service stops. A browser then reconnects to another replica."""
 
 from __future__ import annotations
 
@@ -9,14 +9,17 @@ from sloth.micro.asgi import Message, Scope, Send
 
 
 class EventStreams:
-    """The open streams of one app. granian reports the end of an answer as `http.disconnect`, at which the app stops sending."""
+    """The open event streams of one app. granian reports a response's end as `http.disconnect`, which stops the app's sending."""
 
     def __init__(self) -> None:
         self.open: set[Send] = set()
         self._closing = False
 
     def wrap(self, scope: Scope, head: Message, send: Send) -> Send:
-        """Return what sends this answer. A POST is left to finish: its events are one answer, which no client asks for again."""
+        """Return the `send` function for a response, wrapped if the response is an event stream.
+
+        A POST is left to finish, because its events are one response that no client requests again.
+        """
         media_type = next((value for name, value in head["headers"] if name.lower() == b"content-type"), b"")
         is_stream = scope.get("method") == "GET" and media_type.startswith(b"text/event-stream")
         return partial(self._send, send) if is_stream else send

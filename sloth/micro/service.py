@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class Service:
-    """The contract, the server and the typed client at once.
+    """The base class of a service. One subclass defines the API contract, the server and the typed client.
 
     `class Users(Service)` is the service `users`; `class Users(Service, name="people")` chooses another name.
     """
@@ -52,7 +52,7 @@ class Service:
         return True
 
     def error_body(self, fault: Fault) -> Any:
-        """Override it to answer errors with your own JSON. Its return type goes into the OpenAPI document."""
+        """Return the body of an error response. Override it for your own JSON; its return type appears in OpenAPI."""
         return msgspec.json.decode(fault.encode())
 
     @classmethod
@@ -62,14 +62,14 @@ class Service:
 
     @classmethod
     def actions(cls) -> tuple[Action, ...]:
-        """One for each decorated method. Raises ConfigError with all mistakes of the class."""
+        """Return one Action for each decorated method. Raises ConfigError that lists all mistakes in the class."""
         if "_service_actions" not in vars(cls):
             cls._service_actions = read_actions(cls, cls.service_name(), root=Service)
         return cls._service_actions
 
     @classmethod
     def routes(cls) -> list[Route]:
-        """What the gateway needs to know. Raises ConfigError."""
+        """Return the service's routes for the gateway. Raises ConfigError."""
         name = cls.service_name()
         return [
             Route(
@@ -86,7 +86,7 @@ class Service:
 
     @classmethod
     def client(cls, url: str | Sequence[str] = (), **options: Unpack[ClientOptions]) -> Self:
-        """An object with the same methods, which calls the service at `url`, or wherever the registry finds it."""
+        """Return a client with the same methods, which calls the service at `url` or wherever the registry finds it."""
         from sloth.micro.client import create_client
 
         return create_client(cls, url, **options)
@@ -102,5 +102,5 @@ def find_own_limit(service: type[Service], action: Action) -> int:
 
 
 def to_service_name(text: str) -> str:
-    """Words in lower case, joined by hyphens."""
+    """Convert a name to lower-case words joined by hyphens."""
     return re.sub(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])|[_\s.-]+", "-", text).strip("-").lower()

@@ -1,4 +1,4 @@
-"""Cuts a value to its declared type before it is sent. msgspec alone encodes whatever class it is given.
+"""Coerces a value to its declared type before it is sent, because msgspec alone encodes whatever class it is given.
 
 A value that is exactly of its type stays the same object. Any other becomes plain data, so no constructor runs twice.
 """
@@ -31,7 +31,7 @@ _MINUTE = dt.timedelta(minutes=1)
 
 
 def create_shape(kind: Any, *, is_argument: bool = False) -> Shape:
-    """The function that prepares values of a type for a codec. Models are written differently as arguments and as answers."""
+    """Return a function that prepares values of `kind` for a codec. Models serialize differently as arguments and responses."""
     return _Compiler(is_argument).compile(types.type_info(kind))
 
 
@@ -76,7 +76,7 @@ def _list_sent_fields(info: Record) -> list[types.Field]:
 
 
 def _list_plain_classes(info: types.Type) -> frozenset[type]:
-    """The classes of which every instance is right for this type."""
+    """Return the classes whose instances are always valid for this type."""
     scalars = map(find_scalar, list_choices(info))
     return frozenset(each for each in scalars if isinstance(each, type) and each not in VALUE_TESTS)
 
@@ -98,7 +98,7 @@ def _cut_scalar(kind: Any, value: Any) -> Any:
 
 
 def _convert_scalar(kind: Any, value: Any) -> Any:
-    """Accept what databases give: a text for a date, 1 for true, a Decimal for a sum."""
+    """Convert a scalar to `kind`, accepting what databases return: a string for a date, 1 for true, a Decimal for a sum."""
     lax = isinstance(value, Decimal) or (kind is bool and type(value) is int)
     try:
         plain = msgspec.to_builtins(value, builtin_types=_BYTES)
@@ -219,7 +219,7 @@ def _create_default(field: types.Field) -> Any:
 
 
 class _UnionShape:
-    """Chooses the member that is nearest among the value's classes, or else the first that takes the value."""
+    """Coerces a value to a union: to the member nearest in the value's class hierarchy, or else the first that accepts it."""
 
     def __init__(self, choices: list[tuple[types.Type, Shape]]) -> None:
         self._by_class = {find_class(info) or find_scalar(info): shape for info, shape in choices}

@@ -1,4 +1,4 @@
-"""Reads users' functions: their signatures, alike on every Python, and their kind."""
+"""Inspects users' functions: reads signatures the same way on every Python version, and checks that they can be handlers."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def read_signature(function: Callable[..., Any]) -> inspect.Signature:
 
 
 def check_kind(function: Any, service: type, *, is_stream: bool = False) -> str:
-    """Say why a function cannot be a handler, or nothing."""
+    """Return the reason why `function` cannot be a handler, or an empty string."""
     function = inspect.unwrap(function)
     if not (inspect.isfunction(function) or inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)):
         return "must be a `def` or an `async def`"
@@ -36,7 +36,7 @@ def check_kind(function: Any, service: type, *, is_stream: bool = False) -> str:
 
 
 def check_dropped_calls(function: Any, service: type) -> str:
-    """Name a call of an async function that a plain `def` drops or takes for true, as in `if self.users.is_admin():`."""
+    """Return a message if a plain `def` ignores an async call or tests it as a condition, as in `if self.users.is_admin():`."""
     if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
         return ""
     try:
@@ -60,7 +60,7 @@ def check_dropped_calls(function: Any, service: type) -> str:
 
 
 def _name_calls(node: ast.AST | None) -> Iterator[str]:
-    """Name what an expression calls, also behind `not`, `and` and `or`."""
+    """Yield the names of the functions that an expression calls, including calls inside `not`, `and` and `or`."""
     if isinstance(node, ast.Call):
         yield ast.unparse(node.func)
     elif isinstance(node, (ast.UnaryOp, ast.BoolOp)):

@@ -1,4 +1,4 @@
-"""Spellings of a value in a URL, a header or a form that FastAPI takes and msgspec does not, such as `on` and `007`."""
+"""Normalizes values in a URL, header or form that FastAPI accepts and msgspec does not, such as `on` and `007`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _COMPLETIONS = (
 
 
 def respell(text: str, expected: AbstractSet[type]) -> str:
-    """Return the text as msgspec reads it for one of these types, or unchanged."""
+    """Rewrite `text` into the form that msgspec parses for one of the `expected` types, or return it unchanged."""
     if types.BoolType in expected and text.lower() in _BOOLEANS:
         return _BOOLEANS[text.lower()]
     number = _NUMBER.fullmatch(text.strip())  # the `+` of a query arrives as a blank

@@ -1,4 +1,4 @@
-"""Logs where the event loop is blocked. A thread pings the loop twice a second, so a request pays nothing for it."""
+"""Logs where the event loop is blocked. A thread pings the loop twice a second, so requests have no overhead."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def list_frames(thread: int | None) -> list[FrameType]:
 
 
 def locate_frames(frames: list[FrameType]) -> str:
-    """Name the innermost line of the user's own code, or else of a coroutine, or else of anything."""
+    """Describe the innermost frame of the user's own code, or else of a coroutine, or else the innermost frame of all."""
     libraries = (sysconfig.get_path("stdlib"), str(Path(__file__).parent), "<")
     own = [it for it in frames if not it.f_code.co_filename.startswith(libraries) and "-packages" not in it.f_code.co_filename]
     candidates = own or [it for it in frames if it.f_code.co_flags & _ASYNC] or frames
@@ -66,7 +66,7 @@ class _Watcher:
                 self._inspect(answered)
 
     def _inspect(self, answered: threading.Event) -> None:
-        """Look twice: a loop that is only busy, or short of CPU, is not at the same place both times."""
+        """Warn if the loop is at the same line in two stack samples. A loop that is only busy or short of CPU moves on."""
         before = set(map(_describe_frame, list_frames(self._loop_thread)))
         if answered.wait(BLOCKED_SECONDS / 2):
             return

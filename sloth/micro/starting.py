@@ -1,4 +1,4 @@
-"""Whether services of this process are starting. Their calls then wait for a callee, which may be starting too."""
+"""Tracks whether this process's services are starting. Their calls then wait for the callee, which may be starting too."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def is_starting() -> bool:
 
 @contextmanager
 def starting(name: str) -> Iterator[None]:
-    """Mark the time in which the start hooks of a service run."""
+    """Mark the service `name` as starting for the duration of the block, in which its start hooks run."""
     _names.append(name)
     try:
         yield

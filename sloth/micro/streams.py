@@ -1,4 +1,4 @@
-"""The server's end of a stream. One frame is one message; an empty frame says that the client has no more to send."""
+"""The server side of a WebSocket stream. One frame is one message; an empty frame means that the client has finished."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _WAITING_MESSAGES = 16  # then the client has to wait
 
 
 class Stream:
-    """One WebSocket."""
+    """The server side of one WebSocket connection."""
 
     def __init__(self, scope: Scope, receive: Receive, send: Send, max_bytes: int) -> None:
         self._scope, self._receive, self._send, self._max_bytes = scope, receive, send, max_bytes
@@ -32,7 +32,11 @@ class Stream:
         self._gone = (await self._receive())["type"] != "websocket.connect"
 
     async def accept(self, codecs: Sequence[Codec], accept: str) -> None:
-        """Choose the codec by the subprotocol (`msgpack`), which a browser can set, or else by Accept. Raises Fault (406)."""
+        """Accept the WebSocket.
+
+        The subprotocol (`msgpack`), which a browser can set, selects the codec, or else the Accept header does. Raises Fault
+        (406).
+        """
         named = {codec.media_type.partition("/")[2]: codec for codec in codecs}
         subprotocol = next((name for name in self._scope.get("subprotocols", ()) if name in named), None)
         self._codec = named[subprotocol] if subprotocol else negotiate(accept, codecs)
@@ -40,7 +44,7 @@ class Stream:
         await self._write({"type": "websocket.accept", **({"subprotocol": subprotocol} if subprotocol else {})})
 
     def read(self, parameter: Parameter) -> AsyncIterator[Any]:
-        """What the client sends. It raises Fault at a message that is wrong."""
+        """Return an iterator over the client's decoded messages. The iterator raises Fault at an invalid message."""
         frames = self._frames = asyncio.Queue(_WAITING_MESSAGES)
 
         async def decode() -> AsyncIterator[Any]:
@@ -50,7 +54,7 @@ class Stream:
         return decode()
 
     async def pump(self, values: AsyncGenerator[Any], context: Context) -> None:
-        """Send the values until they end, the client leaves, or its token expires or loses its key."""
+        """Send `values` until they end, the client disconnects, or the client's token expires or loses its signing key."""
         expires = context.caller.claims.get("exp") if context.caller else None
         tasks = [asyncio.create_task(self._write_all(values)), asyncio.create_task(self._listen())]
         if context.recheck:

@@ -1,4 +1,4 @@
-"""`module:Name` names a Service class, an instance of one, or a guest: any other ASGI app."""
+"""Loads the app that `module:Name` names: a Service class, an instance of one, or any other ASGI app (a guest)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PLAIN_NAMES = ("app", "application", "main", "asgi", "server")
 
 
 class Target:
-    """Imports the user's code. Raises ConfigError."""
+    """The user's service or ASGI app, imported from `module:Name`. Raises ConfigError if it cannot be loaded."""
 
     def __init__(self, text: str) -> None:
         module, _, attribute = text.partition(":")
@@ -50,7 +50,7 @@ class Target:
         self.name = self.service.service_name() if self.service else to_service_name(telling)
 
     def create_service(self) -> Service:
-        """The instance to serve. Raises ConfigError."""
+        """Return the Service instance to serve, and create it if the target is a class. Raises ConfigError."""
         try:
             service: Service = self.value if isinstance(self.value, Service) else self.value()
         except Exception as error:
@@ -58,7 +58,7 @@ class Target:
         return service
 
     async def find_openapi(self) -> Document | None:
-        """From the class, from a method `openapi` as FastAPI has it, or else by a request inside this process."""
+        """Return the OpenAPI document from the class, an `openapi` method as in FastAPI, or an in-process request."""
         if self.service:
             return create_openapi(self.service)
         if callable(getattr(self.value, "openapi", None)):
@@ -75,7 +75,7 @@ class Target:
         return dict(inner.openapi()) if callable(getattr(inner, "openapi", None)) else None
 
     def explain(self, error: BaseException) -> ConfigError:
-        """An exception in the user's code, with the last line of that code."""
+        """Convert an exception from the user's code to a ConfigError that names the innermost line of that code."""
         if isinstance(error, ConfigError) and error.problems:
             return error
         foreign = ("<", os.path.dirname(__file__), sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"))
@@ -89,7 +89,7 @@ class Target:
 
 
 def _check_class(service: type[Service], *, created: bool) -> None:
-    """Raises ConfigError with the mistakes of routes, of event handlers and of the constructor together."""
+    """Validate a service's routes, event handlers and constructor. Raises one ConfigError with all mistakes."""
     mistakes = []
     for read in (service.actions, partial(subscribed_events, service)):
         try:

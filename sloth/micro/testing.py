@@ -1,4 +1,4 @@
-"""For tests of services. No server runs, yet a call passes the same guards, binding and codecs."""
+"""Helpers for testing services. No server runs, but a call passes through the same guards, binding and codecs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ async def serving(*services: Service) -> AsyncIterator[None]:
 
 @contextmanager
 def acting_as(subject: str, *, roles: Sequence[str] = (), **claims: Any) -> Iterator[None]:
-    """Calls in this block, and those they cause, have this caller. It needs no token; its roles are checked."""
+    """Make `subject` the caller of all calls in the block, and of the calls they cause. No token is needed; roles are checked."""
     token = ACTING_AS.set(Caller(subject, frozenset([roles] if isinstance(roles, str) else roles), {"sub": subject, **claims}))
     try:
         yield

@@ -37,12 +37,15 @@ def is_in_thread() -> bool:
 
 
 def find_unrun_calls() -> list[str] | None:
-    """Return the errors for the async calls that the calling `def` has not run yet. One that is left at its return is raised."""
+    """Return the error messages for the async calls that the calling `def` has not run yet, or None outside a handler thread.
+
+    A message that remains when the `def` returns is raised.
+    """
     return _running.job.unrun_calls if is_in_thread() else None
 
 
 def find_worker() -> Worker | None:
-    """Return the thread of the `def` handler or provider that calls."""
+    """Return the current thread if it runs a `def` handler or provider, or else None."""
     thread = threading.current_thread()
     return thread if isinstance(thread, Worker) else None
 
@@ -52,7 +55,7 @@ def run_async(call: Awaitable[T]) -> T: ...
 @overload
 def run_async(call: T) -> T: ...
 def run_async(call: Any) -> Any:
-    """Await from a `def` handler or provider: `run_async(publish(event))`. A result that is there already is returned.
+    """Await `call` from a `def` handler or provider: `run_async(publish(event))`. A non-awaitable is returned unchanged.
 
     Raises CancelledError once the request has ended, as `await` would, and RuntimeError in any other thread.
     """
@@ -135,7 +138,7 @@ class _Job:
 
 
 class Worker(threading.Thread):
-    """Runs jobs in order. It is a daemon, so that a handler that hangs cannot keep the process from ending."""
+    """A thread that runs jobs in order. It is a daemon, so that a hanging handler cannot keep the process from exiting."""
 
     def __init__(self, idle: list[Worker]) -> None:
         super().__init__(name="sloth-handler", daemon=True)
@@ -159,7 +162,7 @@ class Worker(threading.Thread):
         return await asyncio.wrap_future(outcome)
 
     def wait_for(self, outcome: concurrent.futures.Future[T]) -> T:
-        """Wait in this thread, and run its callbacks meanwhile."""
+        """Block this thread until `outcome` is done and return its result, running the thread's callbacks meanwhile."""
         ended = threading.Event()
         outcome.add_done_callback(lambda _: self._callbacks.put(ended.set))
         while not ended.is_set():
@@ -212,7 +215,7 @@ class RequestThread:
         return worker
 
     def release(self) -> None:
-        """Give the thread back, if it is still held."""
+        """Return the worker thread to the pool and free its slot, if the thread is still held."""
         if self.worker is None:
             return
         if self._is_abandoned:
@@ -223,7 +226,7 @@ class RequestThread:
         self._slots.release()
 
     def abandon(self) -> None:
-        """Stop waiting for the thread. If it ever comes back, it still ends its providers."""
+        """Stop waiting for the thread. If its job ever returns, the thread still closes its providers."""
         self._is_abandoned = True
         if self._job:
             self._job.cancel()

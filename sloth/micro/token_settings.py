@@ -1,4 +1,4 @@
-"""The variables SLOTH_AUTH_*, and the key that stands in for them in tests."""
+"""Reads the SLOTH_AUTH_* environment variables, and creates the key that replaces them in tests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class TokenSettings(NamedTuple):
-    """Whose tokens this process accepts."""
+    """The keys, issuer and audience of the tokens that this process accepts."""
 
     jwks: str
     issuer: str
@@ -29,14 +29,14 @@ class TokenSettings(NamedTuple):
 
 
 def read_token_settings(context: Context) -> TokenSettings:
-    """Read the variables. Without any, and outside sloth's server, trust a random key that never leaves the process."""
+    """Read the SLOTH_AUTH_* variables. If none is set outside sloth's server, trust a random key that stays in the process."""
     settings = TokenSettings(*[os.environ.get(name, "") for name in VARIABLES])
     is_served = VERIFIED_PEER in context.scope
     return settings if any(settings) or is_served else _create_test_key()[1]
 
 
 def read_signing_key(settings: TokenSettings) -> str:
-    """Return the private key. Raises Fault (503) without one, and OSError."""
+    """Return the private key that signs tokens. Raises Fault (503) if there is no key, or OSError."""
     if settings.issuer == _TEST_ISSUER:
         return _create_test_key()[0]
     source = os.environ.get(KEY_VARIABLE, "").strip()

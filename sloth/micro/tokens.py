@@ -38,7 +38,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class _Keys:
-    """A JWKS at a URL, in a file, or as text. `callers` are the tokens verified with these very keys."""
+    """A cached JWKS from a URL, a file or literal JSON. `callers` caches the tokens verified with the current keys."""
 
     def __init__(self, source: str) -> None:
         self.callers: dict[str, Caller] = {}
@@ -48,7 +48,10 @@ class _Keys:
         self._refresh: asyncio.Task[None] | None = None
 
     async def get(self, *, again: bool = False) -> list[jwk.Key]:
-        """Raises Fault (503). Recent keys are used without waiting for a download, and so are all while the issuer is down."""
+        """Return the keys, and refresh them when due.
+
+        Recent keys are used without waiting for a download, and so are any keys while the issuer is down. Raises Fault (503).
+        """
         now = time.monotonic()
         due = now - self._read_at > (URL_SECONDS if self._remote else FILE_SECONDS)
         if again or due:
@@ -87,7 +90,7 @@ class _Keys:
 
 
 def _import_keys(published: list[dict[str, Any]]) -> list[jwk.Key]:
-    """Those that are not understood are left out (RFC 7517, section 5). Raises ValueError if that leaves none."""
+    """Import the published signing keys, skipping unsupported ones (RFC 7517, section 5). Raises ValueError if none remains."""
     keys: list[jwk.Key] = []
     for each in published:
         if each.get("use") != "enc":
@@ -99,7 +102,9 @@ def _import_keys(published: list[dict[str, Any]]) -> list[jwk.Key]:
 
 
 class JwtGuard:
-    """A bearer token must be signed by a key of `jwks` (URL, file or JSON), and have this issuer and audience and an expiry.
+    """A guard that requires a bearer JWT.
+
+    The token must be signed by a key of `jwks` (URL, file or JSON), and have this issuer and audience and an expiry.
 
     `roles_claim` may be a path: `realm_access.roles`.
     """
@@ -135,7 +140,7 @@ class JwtGuard:
         context.recheck = partial(self.identify, token)
 
     async def identify(self, token: str) -> Caller:
-        """Return whose token this is. Raises Fault (401, 503)."""
+        """Verify `token` and return the caller that it identifies. Raises Fault (401, 503)."""
         keys = await self._keys.get()
         caller = self._keys.callers.get(token)
         if caller is None or caller.claims["exp"] < time.time():
@@ -166,7 +171,10 @@ class JwtGuard:
         return claims
 
     def _decode(self, token: str, key_id: object, keys: list[jwk.Key]) -> dict[str, Any]:
-        """Raises LookupError. Token and key may lack an id: then it fits every other, as in Envoy."""
+        """Return the token's claims, verified with a matching key. A token or key without an id matches every id, as in Envoy.
+
+        Raises LookupError if no key verifies the token.
+        """
         for key in keys:
             if key_id is None or key.kid in (None, key_id):
                 with suppress(*_BROKEN):
@@ -223,7 +231,7 @@ def _refuse(detail: str) -> Fault:
 
 
 def _find_roles(claims: dict[str, Any], name: str) -> frozenset[str]:
-    """A name with dots is first taken whole, as `https://example.com/roles` must be."""
+    """Return the roles in the claim `name`. A dotted name is tried as one key first, as `https://example.com/roles` needs."""
     value: Any = claims
     for key in [name] if name in claims else name.split("."):
         value = value.get(key) if isinstance(value, dict) else None

@@ -1,4 +1,4 @@
-"""Spans for OpenTelemetry. Without an OTLP endpoint in the environment nothing of it is imported, and all here does nothing."""
+"""Creates OpenTelemetry spans. Without an OTLP endpoint in the environment, it does nothing and imports no OpenTelemetry."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _NOTHING = nullcontext()
 
 @cache
 def is_enabled() -> bool:
-    """Decided once, by OpenTelemetry's own variables."""
+    """Return whether tracing is enabled. This is decided once, from OpenTelemetry's own environment variables."""
     return is_tracing_requested()
 
 
@@ -54,7 +54,7 @@ def span(
     parent: Mapping[str, str] | None = None,
     attributes: Mapping[str, str | int] | None = None,
 ) -> AbstractContextManager[Any]:
-    """A span below the current one, or below the one that the headers `parent` name. It yields the span, or None."""
+    """Start a child of the current span, or of the span named in the `parent` headers. The context yields the span, or None."""
     if not is_enabled():
         return _NOTHING
     from opentelemetry import propagate, trace
@@ -67,7 +67,7 @@ def span(
 
 
 def inject(headers: MutableMapping[str, str]) -> None:
-    """Name the current span in headers (W3C Trace Context)."""
+    """Add the current span to `headers` as W3C Trace Context."""
     if is_enabled():
         from opentelemetry import propagate
 
@@ -75,7 +75,7 @@ def inject(headers: MutableMapping[str, str]) -> None:
 
 
 def find_ids() -> dict[str, str]:
-    """`trace_id` and `span_id` for a log line: of the current span, or else of the request's `traceparent`."""
+    """Return `trace_id` and `span_id` for a log line, from the current span or else from the request's `traceparent`."""
     if is_enabled():
         from opentelemetry import trace
 

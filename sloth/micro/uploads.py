@@ -1,4 +1,4 @@
-"""Limits an upload without a length, which the gateway passes on as it arrives and so cannot count."""
+"""Limits the size of an upload without a Content-Length, which the gateway streams through and so cannot count."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from sloth.micro.faults import Fault
 
 
 async def limit_upload(app: AsgiApp, limit: int, scope: Scope, receive: Receive, send: Send) -> None:
-    """Answer 413 once the body passes the limit. To the app, the caller has then hung up."""
+    """Run `app`, and respond with 413 once the request body exceeds `limit`. The app then sees a client disconnect."""
     size, has_answered = 0, False
 
     async def count() -> Message:

@@ -1,4 +1,4 @@
-"""The URLs in SLOTH_REGISTRY and SLOTH_BROKER, and those of endpoints."""
+"""Parses and formats the URLs in SLOTH_REGISTRY and SLOTH_BROKER, and the URLs of endpoints."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ T = TypeVar("T")
 
 
 def parse_options(url: str, kind: type[T]) -> T:
-    """The query of a URL as a struct. Raises ValueError, which names the option."""
+    """Parse the query string of `url` into the struct `kind`. Raises ValueError that names the invalid option."""
     try:
         return msgspec.convert(dict(parse_qsl(urlsplit(url).query, keep_blank_values=True)), kind, strict=False)
     except msgspec.ValidationError as error:
@@ -19,12 +19,15 @@ def parse_options(url: str, kind: type[T]) -> T:
 
 
 def format_url(scheme: str, host: str, port: int) -> str:
-    """With brackets around an IPv6 address."""
+    """Format a URL, with brackets around an IPv6 address."""
     return f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}"
 
 
 def has_address(parts: SplitResult) -> bool:
-    """Whether host and port are valid. Python's error would quote the port, which is the password if that has a slash."""
+    """Return whether a URL's host and port are valid.
+
+    Python's own error would quote the port, which is really the password if the password has a slash.
+    """
     try:
         return bool(parts.hostname) and parts.port != 0
     except ValueError:
@@ -32,7 +35,10 @@ def has_address(parts: SplitResult) -> bool:
 
 
 def check_http_url(url: str) -> str:
-    """The URL of an endpoint without a slash at its end. Raises ValueError, without the URL: it may hold a password."""
+    """Validate an endpoint's URL, and return it without a trailing slash.
+
+    Raises ValueError, which omits the URL because it may hold a password.
+    """
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or not has_address(parts) or any(char in url for char in "@?# "):
         raise ValueError("an endpoint is an http or https URL without password or query")

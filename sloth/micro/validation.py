@@ -1,4 +1,4 @@
-"""Finds every wrong field of an input. msgspec stops at the first, and takes `NaN` for a number."""
+"""Finds every invalid field of an input, because msgspec stops at the first one and accepts `NaN` as a number."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _NO_FRACTION = frozenset({str, int, bool, bytes, type(None)})
 
 
 def refuse_fields(errors: Iterable[FieldError]) -> Fault:
-    """One 422 that names each field once."""
+    """Return one 422 Fault that names each invalid field once."""
     first: dict[str, FieldError] = {}
     for error in errors:
         first.setdefault(error.field, error)
@@ -48,7 +48,7 @@ def read_error(error: Exception) -> list[Mismatch]:
 
 
 def find_mismatches(plain: Any, declared: types.Type, path: str = "") -> Iterator[Mismatch]:
-    """Yield what is wrong in decoded data. It only explains a refusal, so it may pass over a union that it cannot decide."""
+    """Yield the type mismatches in decoded data. This only explains a rejection, so an ambiguous union may be skipped."""
     if plain is None and any(isinstance(choice, types.NoneType) for choice in list_choices(declared)):
         return
     info = strip_none(declared)
@@ -81,7 +81,7 @@ def _find_in_record(plain: dict[Any, Any], info: Record, path: str) -> Iterator[
 
 
 def _rebuild_outermost(info: types.Type) -> Any:
-    """An annotation that checks the value and its constraints, but not the items of a container."""
+    """Return an annotation that checks the value and its constraints, but not the items of a container."""
     kind = getattr(info, "cls", None) or find_scalar(info) or Any
     if isinstance(info, (types.CollectionType, types.DictType)):
         kind = dict if isinstance(info, types.DictType) else list
@@ -104,7 +104,7 @@ def require_finite(value: Any) -> None:
 
 
 def _list_parts(value: Any) -> Iterable[tuple[str | int | None, Any]]:
-    """The items or fields of a value. A field that has its class's default, such as `math.inf`, came from no caller."""
+    """Return a value's items or fields. A field at its default, such as `math.inf`, is skipped because no caller sent it."""
     fields: Iterable[tuple[str, Any, Any]] = ()
     if isinstance(value, (list, tuple, set, frozenset)):
         return enumerate(value)

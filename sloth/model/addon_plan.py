@@ -1,4 +1,4 @@
-"""What a run does to the objects of an addon, as plans, results and drift show it."""
+"""Describes the changes that a run makes to an addon's objects, for plans, results and drift reports."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _PAST = {
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectChange:
-    """`action`: `create`, `change`, `recreate`, `delete`, `run` (a hook), `adopt` (a release); `same` and `keep` do nothing."""
+    """A planned action on one Kubernetes object of an addon.
+
+    `action` is `create`, `change`, `recreate`, `delete`, `run` (a hook) or `adopt` (a release); `same` and `keep` do nothing.
+    """
 
     action: str
     kind: str
@@ -33,18 +36,18 @@ class ObjectChange:
 
     @property
     def title(self) -> str:
-        """`Secret shop/db`."""
+        """The object's kind and name for display, such as `Secret shop/db`."""
         return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
 
     def as_dict(self) -> dict[str, Any]:
-        """Without the values of fields: plans end up in pull requests."""
+        """Return the change as JSON data, without the values of fields, because plans end up in pull requests."""
         identity = {"action": self.action, "kind": self.kind, "namespace": self.namespace, "name": self.name}
         return {**identity, "fields": [path for path, _, _ in self.fields], "random": list(self.random), "hook": self.hook}
 
 
 @dataclass(frozen=True, kw_only=True)
 class AddonLoss:
-    """Something that a change of an addon destroys. `text` is the sentence for the user, and has no value in it."""
+    """Something that a change to an addon destroys. `text` is the message for the user, and contains no field value."""
 
     kind: str
     namespace: str = ""
@@ -75,7 +78,7 @@ class Compared:
 
 @dataclass(frozen=True, kw_only=True)
 class AddonPlan:
-    """All objects of one addon."""
+    """The planned actions for all objects of one addon."""
 
     name: str
     version: str
@@ -92,7 +95,7 @@ class AddonPlan:
         return [each for each in self.objects if each.action not in ("same", "keep")]
 
     def as_dict(self) -> dict[str, Any]:
-        """As in a plan."""
+        """Return the addon's entry for the JSON of a plan."""
         return {
             "name": self.name,
             "version": self.version,
@@ -105,12 +108,12 @@ class AddonPlan:
         }
 
     def as_result(self) -> dict[str, Any]:
-        """As in the result of a run."""
+        """Return the addon's entry for the JSON result of a run."""
         return {"name": self.name, "version": self.version, "objects": [each.as_dict() for each in self.changes]}
 
 
 def describe_tested(tested: Mapping[str, str]) -> list[str]:
-    """Return a line for the addons that have run under sloth, and one for those that have not. `tested` is by addon."""
+    """Return one line for the addons that sloth's tests run, and one for the addons they only render. `tested` is by addon."""
     lines = []
     for word, text in TESTED.items():
         names = [name for name in tested if tested[name] == word]
@@ -120,12 +123,12 @@ def describe_tested(tested: Mapping[str, str]) -> list[str]:
 
 
 def describe_kept_rollback(name: str) -> str:
-    """Say that a run does not apply the spec to this addon."""
+    """Return the message that a run skips this addon because it was rolled back or restored."""
     return f"{name} is left as it is, because it was rolled back or restored: sloth addons plan {name}"
 
 
 def result_lines(result: Mapping[str, Any], *, only_deleted: bool = False) -> list[str]:
-    """`shop: deleted Secret shop/db` for each object of `AddonPlan.as_result`."""
+    """Return a line such as `shop: deleted Secret shop/db` for each object in an `AddonPlan.as_result` dict."""
     return [
         f"{result['name']}: {_PAST[each['action']]} {each['kind']} {'/'.join(filter(None, (each['namespace'], each['name'])))}"
         for each in result["objects"]

@@ -17,13 +17,13 @@ class IgnoreRule:
     fields: tuple[str, ...]
 
     def covers(self, kind: str, namespace: str, name: str) -> bool:
-        """Whether it is about this object."""
+        """Return whether the rule applies to the given object."""
         return self.kind == kind and self.namespace in ("", namespace) and self.name in ("", name)
 
 
 @dataclass(frozen=True, kw_only=True)
 class SourceLogin:
-    """`login`. The password is a secret reference."""
+    """The `login` field of an addon: the credentials for its source. The password is a secret reference."""
 
     username: str
     password: Mapping[str, Any]
@@ -31,7 +31,7 @@ class SourceLogin:
 
 @dataclass(frozen=True)
 class ServiceWait:
-    """What the migration, the jobs and `sloth app run` of one application wait for. Each Service is written as `NAME:PORT`."""
+    """The Services that an application's migration, jobs and `sloth app run` wait for, each written as `NAME:PORT`."""
 
     image: str
     services: tuple[str, ...]

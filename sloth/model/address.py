@@ -1,4 +1,4 @@
-"""Addresses of hosts."""
+"""Normalizes the addresses of hosts, and detects hosts that are listed twice."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ DUPLICATE_HINT = "remove one of the two hosts; if they are two hosts in differen
 
 
 def normalize_address(address: str) -> str:
-    """Return the one spelling by which addresses are compared: an IPv6 address has many, and a DNS name has no case."""
+    """Return the canonical form for comparing addresses: IPv6 addresses have many spellings, and DNS names ignore case."""
     try:
         parsed = IPv6Address(address)
     except ValueError:
@@ -45,7 +45,10 @@ def find_duplicates(servers: Sequence[SshServer]) -> Iterator[tuple[int, int]]:
 
 
 def _are_keys_of_two_hosts(one: str, other: str) -> bool:
-    """One host has a key of each type. A fingerprint does not tell its type."""
+    """Return whether two SSH host keys prove different hosts.
+
+    One host has a key of each type, and a fingerprint does not show its type.
+    """
     types = {key.split()[0] for key in (one, other) if " " in key}
     return bool(one and other) and len(types) < 2 and _digest_key(one) != _digest_key(other)
 

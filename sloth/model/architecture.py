@@ -9,6 +9,6 @@ ARCHITECTURES = (AMD64, ARM64)
 
 
 def this_machine() -> tuple[str, str]:
-    """System and architecture of the machine that runs sloth: `("darwin", "arm64")`."""
+    """Return the operating system and architecture of the machine that runs sloth, such as `("darwin", "arm64")`."""
     name = os.uname()
     return name.sysname.lower(), ARM64 if name.machine in ("aarch64", "arm64") else AMD64

@@ -1,4 +1,4 @@
-"""Files and images for nodes: what a distribution and addons need, and what the lock pins."""
+"""Describes the files and images for nodes: the ones that a distribution and addons need, and the ones that the lock pins."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class Need:
 
 @dataclass(frozen=True, kw_only=True)
 class Artifact:
-    """A pinned need: one entry of `sloth.lock`."""
+    """A file or image pinned to a checksum: one entry of `sloth.lock`."""
 
     name: str
     version: str
@@ -77,7 +77,7 @@ class Artifact:
 
     @property
     def is_placeholder(self) -> bool:
-        """Whether it only stands for a file that was not fetched. No real run installs it."""
+        """Whether the artifact only stands in for a file that was not fetched. No real run installs a placeholder."""
         return not self.sha256
 
 
@@ -98,7 +98,7 @@ class Delivery:
 
     @property
     def has_placeholders(self) -> bool:
-        """Whether anything is missing, for any architecture."""
+        """Whether any artifact, for any architecture, is a placeholder that was not fetched."""
         groups = (self.artifacts, self.files, *(self.by_architecture or {}).values())
         return any(artifact.is_placeholder for group in groups for artifact in group)
 
@@ -110,6 +110,6 @@ class Delivery:
         return f"{self.store}/{artifact.file}"
 
     def on(self, architecture: str) -> Delivery:
-        """The delivery for nodes of that architecture; itself if it has no artifacts for it."""
+        """Return the delivery for nodes of `architecture`, or this delivery if it has no artifacts for that architecture."""
         artifacts = (self.by_architecture or {}).get(architecture, self.artifacts)
         return self if artifacts is self.artifacts else replace(self, artifacts=artifacts)

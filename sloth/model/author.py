@@ -22,7 +22,7 @@ _PIPELINES = (
 
 
 def find_author() -> str:
-    """Return the web UI's member, maintenance on a node, the pipeline, or else the user and the computer."""
+    """Return the author of a change: the web UI's member, maintenance on a node, the CI pipeline, or else `user@host`."""
     node = os.environ.get(NODE_VARIABLE)
     author = os.environ.get(AUDIT_USER) or (f"{MAINTENANCE}@{node}" if node else _describe_pipeline()) or person()
     return printable(author[:_MAX_LENGTH].encode(errors="replace").decode())

@@ -1,4 +1,4 @@
-"""Where the spec puts the server for cluster-autoscaler, and how nodes and Jobs are protected from a scale-down."""
+"""Determines where sloth's server for cluster-autoscaler runs, and protects nodes and Jobs from a scale-down."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 
 
 def find_autoscaler_spec(spec: ClusterSpec) -> AddonSpec | None:
-    """Return the addon's entry in the spec, switched on or off."""
+    """Return the autoscaler addon's entry in the spec, whether it is enabled or not, or None."""
     return next((addon_spec for addon_spec in spec.addons if addon_spec.name == AUTOSCALER), None)
 
 
 def list_server_values(addon_spec: AddonSpec | None) -> set[str]:
-    """List the entry's values that put sloth's server into a pod, or onto another machine."""
+    """Return the names of the addon's values that move sloth's autoscaler server into a pod or onto another machine."""
     return {name for name in ("address", "image", "environment") if addon_spec and addon_spec.values.get(name)}
 
 

@@ -21,7 +21,7 @@ class KeepSpec:
 
 @dataclass(frozen=True, kw_only=True)
 class BackupHook:
-    """`spec.backup.volumes.hooks[]`: what makes the copies of some claims consistent."""
+    """`spec.backup.volumes.hooks[]`: a hook that makes the volume backups of some PVCs consistent."""
 
     claims: tuple[str, ...]  # patterns
     before: tuple[str, ...] = ()  # a program with its arguments, for each pod that uses them

@@ -1,4 +1,4 @@
-"""What a cluster's machines cost a month, before and after a plan. `sloth.cluster.bill` builds it."""
+"""The monthly cost of a cluster's machines, before and after a plan. `sloth.cluster.bill` builds the estimate."""
 
 from __future__ import annotations
 
@@ -25,18 +25,21 @@ class BillItem:
 
 @dataclass(frozen=True, kw_only=True)
 class Bill:
-    """The machines that cost money. Tax, disks, balancers, addresses, traffic and a managed control plane are not in it."""
+    """The billable machines before and after a plan.
+
+    Tax, disks, load balancers, addresses, traffic and a managed control plane are not included.
+    """
 
     before: Sequence[BillItem] = ()
     after: Sequence[BillItem] = ()
 
     def select(self, names: Collection[str]) -> list[BillItem]:
-        """Return the items of these nodes or pools: as planned, or as they are now if they leave."""
+        """Return the items of the named nodes or pools: as planned, or as they are now if the plan removes them."""
         items = {item.name: item for item in (*self.before, *self.after)}
         return [items[name] for name in names if name in items]
 
     def list_changes(self) -> list[BillItem]:
-        """List the machines that come, and with a negative `count` those that go."""
+        """List the machines that the plan adds and, with a negative `count`, the machines that it removes."""
         growth = Counter({replace(item, count=1): item.count for item in self.after})
         growth.subtract({replace(item, count=1): item.count for item in self.before})
         return [replace(item, count=count) for item, count in growth.items() if count]
@@ -56,7 +59,7 @@ def add_prices(items: Iterable[BillItem]) -> dict[str, float]:
 
 
 def describe_total(items: Iterable[BillItem], period: str = "") -> str:
-    """Give the sum, and what it lacks: `17.98 EUR`, `17.98 EUR + 2 machines of unknown price`, `price unknown`."""
+    """Format the total price and any unknowns: `17.98 EUR`, `17.98 EUR + 2 machines of unknown price`, `price unknown`."""
     items = [item for item in items if item.count]
     known = " + ".join(f"{total:.2f} {currency}" for currency, total in add_prices(items).items())
     unpriced = [item for item in items if item.price is None]

@@ -1,4 +1,4 @@
-"""The table of what distributions install themselves. `sloth.catalogue.bundled` compares it with a spec.
+"""Lists the components that distributions install themselves. `sloth.catalogue.bundled` compares them with a spec.
 
 Sources: k3s-io/k3s, folder manifests and #14557; rancher/rke2, charts/chart_versions.yaml, pkg/cli/types.go, pkg/rke2/np.go, its
 decision "Standalone Gateway API CRD Management" and the release notes of 1.36.
@@ -31,7 +31,7 @@ class Component:
     yields: bool = False  # it is left out for a competing addon, once the bundled ingress controller is disabled
 
     def is_in(self, version: str) -> bool:
-        """Return whether that Kubernetes version (`1.36`, `v1.36.3+k3s1`) has it."""
+        """Return whether that Kubernetes version (`1.36`, `v1.36.3+k3s1`) includes the component."""
         return self.first <= int(version.split(".")[1]) <= self.last
 
 
@@ -87,7 +87,7 @@ def written_names(spec: ClusterSpec) -> list[str]:
 
 
 def disabled_names(spec: ClusterSpec) -> list[str]:
-    """Return `spec.kubernetes.disable`, with the alternatives of its components.
+    """Return the names in `spec.kubernetes.disable`, plus the components that would take their place.
 
     Where one of RKE2's ingress controllers is disabled, the other would come (rancher/rke2 pkg/bootstrap, updateManifests).
     """
@@ -99,7 +99,7 @@ def disabled_names(spec: ClusterSpec) -> list[str]:
 
 
 def is_enabled(component: Component, spec: ClusterSpec) -> bool:
-    """Return whether the spec leaves a component on, in the versions that have it."""
+    """Return whether the spec leaves a bundled component enabled, in the versions that include the component."""
     if NETWORK_POLICY in component.provides and spec.network.cni != "mesh":  # the task of the other pod network
         return False
     replaced = any(addon.name == component.addon and addon.enabled for addon in spec.addons)

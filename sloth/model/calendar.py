@@ -38,7 +38,7 @@ def calendar(line: str) -> str:
 
 @dataclass(frozen=True)
 class Recurrence:
-    """One time of day in UTC. Without weekdays and days, it is daily."""
+    """A schedule that fires at one time of day in UTC. Without weekdays and days, it fires daily."""
 
     hour: int
     minute: int
@@ -59,20 +59,23 @@ def read_recurrence(line: str) -> Recurrence:
 
 
 def runs_before(line: str, moment: float, count: int) -> list[int]:
-    """List the last runs of a valid expression up to a moment, newest first, in Unix seconds. Fewer if it does not fire."""
+    """Return the last `count` run times of a valid cron expression up to `moment`, newest first, in Unix seconds.
+
+    Returns fewer if the expression does not fire.
+    """
     today = int(moment // 86400)
     runs = _iterate_runs(line, range(today, max(0, today - count * _LEAP_DAYS), -1))
     return list(islice((run for run in runs if run <= moment), count))
 
 
 def next_run(line: str, moment: float) -> int | None:
-    """Return the first run of a valid expression after a moment; None if it does not fire."""
+    """Return the first run time of a valid cron expression after `moment`, or None if the expression never fires."""
     today = int(moment // 86400)
     return next((run for run in _iterate_runs(line, range(today, today + _LEAP_DAYS)) if run > moment), None)
 
 
 def _iterate_runs(line: str, days: range) -> Iterator[int]:
-    """Yield the runs on these days since 1970, in the direction of the range."""
+    """Yield the run times on `days`, which count from 1970, in the direction of the range."""
     words = _MACROS.get(line.strip(), line).split()
     allowed = {
         name: _values(name, word) or range(_LIMITS[name][0], _LIMITS[name][1] + 1)
@@ -101,7 +104,7 @@ def _replace_names(field: str, part: str) -> str:
 
 
 def _values(name: str, word: str) -> list[int] | None:
-    """All values that the field allows; None = any."""
+    """Return all values that a cron field allows, or None for any value."""
     if word == "*":
         return None
     lowest, highest = _LIMITS[name]

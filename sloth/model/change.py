@@ -1,4 +1,4 @@
-"""What somebody wants changed. A change does nothing by itself: it becomes a plan, which a person approves."""
+"""Describes requested changes. A change does nothing by itself: it becomes a plan, which a person approves."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias
 
 @dataclass(frozen=True, kw_only=True)
 class PatchObject:
-    """`kind` as in `deployments.apps`."""
+    """A request to patch a Kubernetes object. `kind` is written like `deployments.apps`."""
 
     kind: str
     name: str
@@ -21,7 +21,7 @@ class PatchObject:
 
 @dataclass(frozen=True, kw_only=True)
 class ApplyManifests:
-    """`text` is YAML or JSON; `namespace` is for its objects that name none."""
+    """A request to apply manifests. `text` is YAML or JSON; `namespace` is the default for objects that name none."""
 
     text: str
     namespace: str = ""
@@ -29,7 +29,7 @@ class ApplyManifests:
 
 @dataclass(frozen=True, kw_only=True)
 class DeleteObject:
-    """`kind` as in `deployments.apps`."""
+    """A request to delete a Kubernetes object. `kind` is written like `deployments.apps`."""
 
     kind: str
     name: str
@@ -38,7 +38,7 @@ class DeleteObject:
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectName:
-    """With a `uid`, it means no later object of the same name."""
+    """Identifies a Kubernetes object. With a `uid`, it does not match a later object of the same name."""
 
     name: str
     namespace: str = ""
@@ -47,7 +47,7 @@ class ObjectName:
 
 @dataclass(frozen=True, kw_only=True)
 class ActOnObjects:
-    """An action such as `restart` on objects of one kind. Plans know a closed list of them."""
+    """A request to run an action such as `restart` on objects of one kind. Plans support a fixed list of actions."""
 
     action: str
     kind: str
@@ -62,14 +62,17 @@ class ActOnObjects:
 
 @dataclass(frozen=True, kw_only=True)
 class EditSpec:
-    """An edit of the spec's file, and the `up` after it. A key is a path below `spec`, lists by name: `pools.work.count`."""
+    """A request to edit the spec file and then run `up`.
+
+    A key is a path below `spec`, with list items by name: `pools.work.count`.
+    """
 
     values: Mapping[str, Any]
 
 
 @dataclass(frozen=True, kw_only=True)
 class RunOperation:
-    """One of sloth's own operations, such as `nodes-drain`. Plans know a closed list of them."""
+    """A request to run one of sloth's own operations, such as `nodes-drain`. Plans support a fixed list of operations."""
 
     verb: str
     values: Mapping[str, Any] = field(default_factory=dict)
@@ -80,7 +83,7 @@ Change: TypeAlias = PatchObject | ApplyManifests | DeleteObject | ActOnObjects |
 
 @dataclass(frozen=True, kw_only=True)
 class Mend:
-    """Changes with one purpose. `title` is an imperative: `Raise the memory limit of shop/web to 256Mi`."""
+    """A fix: changes with one purpose. `title` is an imperative: `Raise the memory limit of shop/web to 256Mi`."""
 
     title: str
     changes: tuple[Change, ...]

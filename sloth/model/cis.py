@@ -1,4 +1,4 @@
-"""What `sloth scan` must know of a distribution to check the CIS controls. All else it reads from the running components."""
+"""Describes a distribution for the CIS checks of `sloth scan`, which reads everything else from the running components."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, kw_only=True)
 class CisLayout:
-    """Paths on nodes."""
+    """The paths on a distribution's nodes that the CIS checks inspect, and the controls that do not apply."""
 
     pki: str  # folder of certificates and keys
     admin: tuple[str, ...]  # kubeconfigs of the administrator; those that exist count

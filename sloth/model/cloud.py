@@ -1,4 +1,4 @@
-"""Input and output of cloud plugins: servers to declare, survey results, the catalogue."""
+"""The input and output of cloud plugins: the servers to declare, the resources found at the cloud, and the catalogue."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class PublicAddress:
 
 @dataclass(frozen=True, kw_only=True)
 class ServerPlan:
-    """One server with all settings. Its name is the node's and never changes."""
+    """One planned server with all its settings. Its name is the name of its node, and never changes."""
 
     name: str
     pool: str
@@ -63,7 +63,7 @@ class ServerPlan:
 
 @dataclass(frozen=True, kw_only=True)
 class NatRoute:
-    """Outgoing traffic of nodes without a public address, if the cloud has no NAT: a public node forwards it."""
+    """The outgoing route of nodes without a public address, at a cloud without NAT: a public node forwards their traffic."""
 
     network: str  # CIDR of the private network
     router: str  # the network's own router, to which they send everything
@@ -73,7 +73,7 @@ class NatRoute:
 
 @dataclass(frozen=True, kw_only=True)
 class PrivateLink:
-    """How to configure a node's private interface, at a cloud whose images may fail to."""
+    """The settings of a node's private interface, for clouds whose images may fail to configure that interface."""
 
     network: str  # CIDR of the private network
     router: str  # through which all of it is reached
@@ -107,7 +107,7 @@ class FirewallRule:
 
 @dataclass(frozen=True, kw_only=True)
 class CloudPlan:
-    """The plan of one stack at one cloud, a pure function of spec, record and placements."""
+    """The plan of one Pulumi stack at one cloud. It is a pure function of the spec, the record and the placements."""
 
     cluster: str
     cluster_id: str = ""  # empty in the plan of a cluster that does not exist yet
@@ -136,7 +136,7 @@ class CloudPlan:
 
     @property
     def location(self) -> str:
-        """Location of shared resources: where servers exist already, else from the options.
+        """The location of shared resources: that of the existing servers, or else the first in the options.
 
         Servers come first, because another location in the spec must not move their network.
         """
@@ -150,7 +150,7 @@ class CloudPlan:
         return tuple(dict.fromkeys((*self.locations, *(server.location for server in self.servers), *of_options)))
 
     def firewall_rules(self) -> list[FirewallRule]:
-        """Allowed traffic from outside; a cloud's firewall blocks the rest."""
+        """Return the rules for the traffic allowed from outside. The cloud's firewall blocks everything else."""
         rules = [
             # From anywhere: nodes at other clouds have addresses that nobody knows yet. WireGuard answers only known keys.
             FirewallRule(name="mesh", text="mesh", protocol="udp", sources=ANYWHERE, port=self.mesh_port),
@@ -161,7 +161,7 @@ class CloudPlan:
         return [*(rule for rule in rules if rule.sources), *self.port_rules()]
 
     def port_rules(self) -> list[FirewallRule]:
-        """The part of `firewall_rules` that `spec.access.ports` adds."""
+        """Return the firewall rules for `spec.access.ports`, which are a part of `firewall_rules`."""
         return [
             FirewallRule(
                 name=f"{each.protocol}-{each.port}",
@@ -174,14 +174,14 @@ class CloudPlan:
         ]
 
     def internal_rules(self) -> list[FirewallRule]:
-        """Allowed traffic from inside the network, if the cloud's firewall filters that too."""
+        """Return the rules for the traffic allowed inside the network, for clouds whose firewall filters that too."""
         inside: dict[str, Any] = {"protocol": "tcp", "sources": (self.network,)}
         rules = [FirewallRule(name="jump", text="SSH among nodes", port=22, **inside)] if self.private else []
         return [*rules, *([FirewallRule(name="balancer", text="load balancer", port=6443, **inside)] if self.balance else [])]
 
     @property
     def forwarder(self) -> str:
-        """The node that forwards for private ones at a cloud without NAT: the first public control-plane node."""
+        """The node that forwards for private nodes at a cloud without NAT: the first public control-plane node."""
         candidates = [server.name for server in self.servers if server.public and server.role == "control-plane"]
         return candidates[0] if candidates and self.private else ""
 
@@ -196,7 +196,7 @@ class CloudPlan:
         return part if same else f"{self.cluster}-{part}"
 
     def called(self, part: str, field: str = "name") -> dict[str, str]:
-        """Logical and physical name of a resource as keywords for the SDK; `field` is the cloud's keyword for a name."""
+        """Return a resource's logical and physical name as SDK keywords. `field` is the cloud's keyword for a name."""
         return {"resource_name": part, field: self.named(part)}
 
 
@@ -209,7 +209,7 @@ FREE = ("network", "subnet", "firewall", "ssh key", "placement group", "interfac
 
 @dataclass(frozen=True, kw_only=True)
 class Found:
-    """A resource that a survey found by the cluster's name. `sloth.model.ownership` decides whose it is."""
+    """A cloud resource that a survey found by the cluster's name. `sloth.model.ownership` decides which cluster owns it."""
 
     kind: Kind
     id: str
@@ -239,12 +239,12 @@ def id_among(tags: Iterable[str] | None) -> str:
 
 
 def hardware(*words: str) -> str:
-    """Architecture for a cloud's own name of it: `arm64` or `amd64`."""
+    """Return `arm64` or `amd64` for a cloud's own names of a processor architecture."""
     return "arm64" if any(word.lower() in ("arm", "arm64", "aarch64") for word in words) else "amd64"
 
 
 def image_for(name: str, architecture: str) -> str:
-    """An image's key in a catalogue and in sloth.lock: `debian-12` for amd64, `debian-12+arm64`."""
+    """Return an image's key in a catalogue and in sloth.lock: `debian-12` for amd64, or `debian-12+arm64`."""
     return name if architecture == "amd64" else f"{name}+{architecture}"
 
 
@@ -261,13 +261,13 @@ class Size:
     usual_price: float | None = None  # in all other locations, also where it is sold out
 
     def is_offered(self, location: str) -> bool:
-        """Whether it is available there, as far as the cloud reports it."""
+        """Return whether this machine type is available in `location`, as far as the cloud reports."""
         return not self.locations or location in self.locations
 
 
 @dataclass(frozen=True, kw_only=True)
 class PriceList:
-    """What was read of a cloud's list of monthly prices."""
+    """A cloud's monthly prices for machine types, or the reason why they could not be read."""
 
     sizes: Mapping[str, Size] = field(default_factory=lambda: EMPTY)
     currency: str = ""
@@ -280,7 +280,7 @@ class PriceList:
         return round(price, 2) if price and 0 < price < float("inf") else None
 
     def quote(self, size: str, location: str, *, spot: bool = False) -> dict[str, Any]:
-        """Return a placement's fields for that price; none if it is unknown. No list has the prices of spot machines."""
+        """Return a placement's `price` and `currency` fields, or {} if the price is unknown. No list has spot prices."""
         price = None if spot else self.find(size, location)
         return {} if price is None else {"price": price, "currency": self.currency}
 
@@ -298,14 +298,14 @@ class Quota:
 
 @dataclass(frozen=True, kw_only=True)
 class Wanted:
-    """The names in the spec, for clouds whose full catalogue is too long."""
+    """The sizes, locations and images that the spec names, for clouds whose full catalogue is too long to read."""
 
     sizes: tuple[str, ...]
     locations: tuple[str, ...]
     images: tuple[str, ...]
 
     def architectures(self, sizes: Mapping[str, Size]) -> list[str]:
-        """Those of the wanted sizes that exist; amd64 if none does."""
+        """Return the architectures of the wanted sizes that exist in `sizes`, or amd64 if none exists."""
         return sorted({sizes[name].architecture for name in self.sizes if name in sizes}) or ["amd64"]
 
 

@@ -1,4 +1,7 @@
-"""What a cloud plugin needs to manage a kind of resource through the cloud's API. See docs/decisions/0079-vultr-servers.md."""
+"""Interfaces for cloud plugins that manage a resource directly through the cloud's API.
+
+See docs/decisions/0079-vultr-servers.md.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ Properties = Mapping[str, Any]  # by the engine's names: `firewallGroupId`
 
 @dataclass(frozen=True, kw_only=True)
 class ApiAnswer:
-    """The answer to a request, with any status."""
+    """The response to an API request, with any status."""
 
     status: int
     body: bytes = field(repr=False)
@@ -19,31 +22,31 @@ class ApiAnswer:
 
 
 class CloudApi(Protocol):
-    """Reaches the cloud's own API. Failures are LookupErrors."""
+    """A client for the cloud's own API. Failures are raised as LookupError."""
 
     def variable(self, name: str) -> str:
         """Return a variable of the plugin's environment, such as its token; "" if it is not set."""
 
     def endpoint(self, default: str, *variables: str) -> str:
-        """Return the URL of the API that the plugin uses: that in the first of these variables, or the default."""
+        """Return the URL of the API that the plugin uses: the first of `variables` that is set, or else `default`."""
 
     def send(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None = None) -> ApiAnswer:
         """Send one request, once. After a failure it is unknown whether the cloud has carried it out."""
 
 
 class DirectResource(Protocol):
-    """A kind of resource that the engine's plugin cannot manage. Failures are LookupErrors, whose text the user sees."""
+    """A kind of resource that the Pulumi plugin cannot manage. Failures are raised as LookupError, whose text the user sees."""
 
     @property
     def inputs(self) -> Collection[str]:
-        """The properties of `read` that a program declares."""
+        """The properties returned by `read` that a Pulumi program declares."""
 
     @property
     def immutable(self) -> Collection[str]:
         """The properties whose change replaces the resource."""
 
     def compare(self, known: Properties, wanted: Properties) -> Collection[str]:
-        """Return the properties that differ; sloth keeps and names those that are not declared. Sends no request."""
+        """Return the properties that differ, without sending a request. sloth keeps and reports undeclared properties."""
 
     def create(self, wanted: Properties) -> Properties:
         """Create the resource, wait until it can be used, and return it as `read` does."""

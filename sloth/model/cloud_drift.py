@@ -1,4 +1,4 @@
-"""What a cloud plugin says about changes that were made outside sloth. See docs/reference/drift.md."""
+"""The types with which a cloud plugin describes changes that were made outside sloth. See docs/reference/drift.md."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class LiveResource:
 
 @dataclass(frozen=True, kw_only=True)
 class LiveStack:
-    """The plan of a stack, and what the cloud has of it."""
+    """The plan of a Pulumi stack, and the current state of its resources at the cloud."""
 
     plan: CloudPlan
     resources: Mapping[str, LiveResource]  # by logical name; without deleted ones
@@ -69,7 +69,7 @@ class AddedRule:
 
 @dataclass(frozen=True)
 class Addition:
-    """A resource that somebody has attached to the cluster's own. It may serve others, so it is reported and stays."""
+    """A resource that somebody attached to one of the cluster's resources. It may serve others, so it is reported and kept."""
 
     kind: str  # one word: `listener`, `target`, `route`, `firewall`
     name: str  # by which people find it at the cloud
@@ -79,7 +79,7 @@ class Addition:
 
 @dataclass(frozen=True)
 class AddedEntry(Addition):
-    """An Addition inside a list of the cluster's own resource, which an update would drop."""
+    """An Addition that is an entry in a list of one of the cluster's resources, and that an update would drop."""
 
     key: str  # the list's keyword in the SDK
     value: Any
@@ -87,24 +87,24 @@ class AddedEntry(Addition):
 
 
 class CloudReader(CloudApi, Protocol):
-    """Reads what no stack contains. Failures are LookupErrors."""
+    """Reads cloud resources that are in no Pulumi stack. Failures are raised as LookupError."""
 
     def read(self, token: str, ids: Sequence[str]) -> Mapping[str, Mapping[str, Any]]:
-        """Return the properties of those of the resources that exist, by id."""
+        """Return the properties of each resource in `ids` that exists, by id."""
 
     def ask(self, question: Callable[[], Any]) -> Any:
-        """Call provider functions, in a further run of the engine."""
+        """Run `question`, which calls Pulumi provider functions, in an additional Pulumi run."""
 
     def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:
-        """Ask the cloud's API for what the engine's plugin cannot list."""
+        """Fetch JSON from the cloud's API, for resources that the Pulumi plugin cannot list."""
 
     def post_form(self, url: str, form: Mapping[str, str]) -> Any:
-        """Send a form, as for a token, and parse the JSON answer."""
+        """Post a form, for example to get a token, and parse the JSON response."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class DriftRules:
-    """What the engine's own comparison lacks at one cloud: `RULES` in the plugin's `drift.py`."""
+    """A cloud's additions to Pulumi's own drift detection, defined as `RULES` in the plugin's `drift.py`."""
 
     # Obsolete: declared properties that are restored on all servers and data volumes. A program says so with `owning`.
     restored: frozenset[str] = frozenset()

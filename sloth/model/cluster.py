@@ -84,12 +84,12 @@ class Cluster:
         return tuple(node for node in self.nodes if not node.is_control_plane)
 
     def answers(self, name: str) -> bool:
-        """Whether the run may work on that node."""
+        """Return whether the node is reachable, so that the run may work on it."""
         return name not in self.silent
 
     @cached_property
     def answering(self) -> tuple[Node, ...]:
-        """The nodes to run scripts on. What is written about the cluster, such as peers, comes from `nodes`."""
+        """The reachable nodes, on which scripts can run. Cluster-wide configuration, such as peers, comes from `nodes`."""
         return tuple(node for node in self.nodes if self.answers(node.name))
 
     @cached_property
@@ -102,29 +102,29 @@ class Cluster:
 
     @cached_property
     def silent_members(self) -> tuple[str, ...]:
-        """Names of the silent nodes that have joined."""
+        """Names of the unreachable nodes that have joined the cluster."""
         return tuple(name for name in sorted(self.silent) if self.record.node(name).joined)
 
     @cached_property
     def silent_staying(self) -> list[str]:
-        """Names of the silent nodes, without those that the run has removed."""
+        """Names of the unreachable nodes, except the nodes that the run has removed."""
         return sorted({lease.name for lease in (*self.record.leases, *self.plan.leases)}.intersection(self.silent))
 
     @cached_property
     def silent_servers(self) -> tuple[str, ...]:
-        """Names of the silent control-plane members. While there is one, no other may restart."""
+        """Names of the unreachable joined control-plane nodes. While there is one, no other may restart."""
         servers = {lease.name for lease in self.record.leases if lease.role == "control-plane"}
         return tuple(name for name in self.silent_members if name in servers)
 
     def with_silent(self, errors: Mapping[str, Exception]) -> Cluster:
-        """Note that these nodes do not answer."""
+        """Return a copy in which the nodes in `errors` are marked as unreachable and have no facts."""
         if not errors:
             return self
         facts = {name: fact for name, fact in self.facts.items() if name not in errors}
         return replace(self, silent={**self.silent, **errors}, facts=facts)
 
     def with_waiting(self, what: str, names: Iterable[str]) -> Cluster:
-        """Note what waits for these silent nodes, in words that follow "waiting for NODE:"."""
+        """Return a copy that notes work deferred for these unreachable nodes. `what` completes "waiting for NODE:"."""
         more = {name: tuple(dict.fromkeys((*self.waiting.get(name, ()), what))) for name in names}
         return replace(self, waiting={**self.waiting, **more}) if more else self
 
@@ -134,11 +134,11 @@ class Cluster:
 
     @cached_property
     def _variants(self) -> dict[tuple[str, str], Cluster]:
-        """The results of `at` by version and architecture. A copy for each node would go through all nodes again."""
+        """A cache of per-node views by version and architecture. A copy for each node would iterate all nodes again."""
         return {}
 
     def at(self, name: str) -> Cluster:
-        """The cluster with the version and artifacts of that node, for work on it."""
+        """Return a view of the cluster with the named node's version and artifacts, for work on that node."""
         version = self.versions.get(name, self.version)
         delivery = self.delivery if version == self.version else self.deliveries.get(version, self.delivery)
         architecture = self.architecture(name)
@@ -150,15 +150,15 @@ class Cluster:
         return self._variants[version, architecture]
 
     def architecture(self, name: str) -> str:
-        """What the node reported in this run, else what the record knows."""
+        """Return the node's architecture as reported in this run, or else as stored in the record."""
         reported = self.fact(name).get("arch")
         return reported if reported in ARCHITECTURES else self.record.architecture(name)
 
     def is_private(self, node: Node) -> bool:
-        """Whether a cloud's node has no public address. Behind a bastion, it has no jump host that would show it."""
+        """Return whether a cloud node has no public address. Behind a bastion, the node has no jump host to show this."""
         placement = self.record.placements(node.lease.provider).get(node.name, {})
         return node.machine.jump is not None or not placement.get("public", True)
 
     def fact(self, name: str) -> Facts:
-        """Facts of that node (empty if it was not asked)."""
+        """Return the node's facts, which are empty if the node was not inspected."""
         return self.facts.get(name) or Facts()

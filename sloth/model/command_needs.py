@@ -1,4 +1,4 @@
-"""What a command declares where it opens its run. Shared code reads these fields, and never compares a name."""
+"""The requirements that a command declares when it opens its run. Shared code reads these fields, never the command's name."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Literal
 
 
 class Kind(Flag):
-    """What can be half done."""
+    """The kinds of operation that can be left unfinished, and that a command may have to wait for."""
 
     NOTHING = 0
     RESTORE = auto()  # some control planes are stopped and empty
@@ -71,21 +71,21 @@ class Command:
 
     @property
     def applies_spec(self) -> bool:
-        """Whether it writes any part of the spec to the cluster."""
+        """Whether the command writes any part of the spec to the cluster."""
         return self.applies_nodes or self.applies_addons
 
     @property
     def reconciles(self) -> bool:
-        """Whether it really creates the cluster, or brings all of it to the spec."""
+        """Whether the command creates the cluster or brings all of it in line with the spec, and is not a dry run."""
         return self.lifecycle == "creates" and not self.is_preview
 
     @property
     def fetches(self) -> bool:
-        """Whether it downloads or builds missing artifacts when its run opens."""
+        """Whether the command downloads or builds missing artifacts when its run opens."""
         return self.artifacts == "fetched"
 
     def as_preview(self) -> Command:
-        """Return its dry run, which fetches and pins nothing."""
+        """Return the dry-run variant of the command, which fetches and pins nothing."""
         return replace(self, name="plan", artifacts="cached", secrets=(), needs_provider=False, is_preview=True)
 
 

@@ -111,6 +111,6 @@ def opens_runs(command: str) -> bool:
 
 
 def name_command(verb: str) -> str:
-    """Return the command that starts a run of this verb: `sloth volumes restore` for `volumes-restore`."""
+    """Return the command line for a run's stored `verb`: `sloth volumes restore` for `volumes-restore`."""
     group, _, rest = verb.partition("-")
     return f"sloth {_COMMANDS.get(verb) or (f'{group} {rest}' if rest and group in GROUPS else verb)}"

@@ -1,4 +1,4 @@
-"""Volumes that are one of several copies of the same data, and the rule that says when a copy can be given up."""
+"""Describes volumes that are replicas of the same data, and decides when one of these copies can be given up."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _ADDONS = ("cloudnative-pg", "garage")
 
 
 def may_have_copies(addons: Collection[str]) -> bool:
-    """Return whether any of these addons keeps copies. Other clusters are spared the requests that look for them."""
+    """Return whether any of `addons` replicates its volumes. Other clusters are spared the requests that look for replicas."""
     return any(name in addons for name in _ADDONS)
 
 
@@ -47,7 +47,7 @@ class Group:
         return len(self.ready) >= MIN_COPIES - 1
 
     def judge(self, claim: str, nodes: Collection[str]) -> Redundancy:
-        """Say what the copies on other nodes are worth if this PVC is lost with its nodes."""
+        """Return the redundancy that the copies on other nodes provide if the PVC `claim` is lost with `nodes`."""
         others = [name for name, node in self.ready.items() if name != claim and node not in nodes]
         if claim == self.spool:
             return "spare" if others else ""

@@ -11,7 +11,7 @@ CREDENTIAL_PROVIDERS = "/usr/local/lib/sloth/credential-providers"  # the folder
 
 @dataclass(frozen=True, kw_only=True)
 class CredentialProvider:
-    """The program, and the registries for which the kubelet calls it."""
+    """The credential provider's binary, and the registries for which the kubelet calls it."""
 
     need: Need  # without roles, since only the nodes of its cloud get it; its path is its name in CREDENTIAL_PROVIDERS
     registries: tuple[str, ...]  # `*` stands for one part of a host name

@@ -1,4 +1,4 @@
-"""A deprecated name keeps working for two minor releases, with a warning that says what to write instead."""
+"""Formats deprecation warnings. A deprecated name works for two more minor releases, with a warning that names its successor."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ def minor(version: str) -> tuple[int, int]:
 
 
 def removal(since: str) -> str:
-    """The first release without a name that was deprecated in release `since`."""
+    """Return the release that removes a name that was deprecated in release `since`."""
     major, number = minor(since)
     return f"{major}.{number + GRACE}"
 

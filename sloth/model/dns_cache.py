@@ -10,5 +10,5 @@ DNS_CACHE = "node-local-dns"
 
 
 def has_dns_cache(spec: ClusterSpec, installed: Collection[str]) -> bool:
-    """Return whether it is wanted or installed. An addon that has left the spec stays until it is removed."""
+    """Return whether node-local-dns is enabled or installed. An addon dropped from the spec stays until it is removed."""
     return DNS_CACHE in installed or any(addon.name == DNS_CACHE and addon.enabled for addon in spec.addons)

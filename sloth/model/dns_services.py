@@ -14,7 +14,7 @@ CLASS = re.compile(r"octodns_[a-z0-9_]+(\.[a-z][a-z0-9_]*)*\.[A-Z][A-Za-z0-9]*")
 
 @dataclass(frozen=True, kw_only=True)
 class DnsService:
-    """A provider with a short name, which is also that of its extra."""
+    """An octoDNS provider that has a short name in sloth. The Python extra that installs it has the same name."""
 
     path: str  # of its class
     secret: str  # the option with the credential
@@ -50,7 +50,7 @@ SERVICES = {
 
 
 def is_octodns(provider: str) -> bool:
-    """Whether that value of `spec.network.dns.provider` is not a cloud."""
+    """Return whether this value of `spec.network.dns.provider` names an octoDNS provider rather than a cloud."""
     return provider in SERVICES or provider.startswith(BY_CLASS)
 
 

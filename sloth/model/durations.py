@@ -1,4 +1,4 @@
-"""Durations as people write them, in the spec and on every command line: Go's grammar, with days and plain seconds."""
+"""Parses the durations in the spec and on command lines: Go's syntax, plus days and plain seconds."""
 
 from __future__ import annotations
 

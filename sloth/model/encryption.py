@@ -22,7 +22,7 @@ _NO_KEYS: Mapping[str, Secret] = {}
 
 @dataclass(frozen=True, kw_only=True)
 class Encryption:
-    """The current configuration of all API servers. The first provider writes, all of them read."""
+    """The current encryption configuration of all API servers. The first provider encrypts; all providers can decrypt."""
 
     providers: tuple[str, ...] = (IDENTITY,)  # names of keys, or IDENTITY
     keys: Mapping[str, Secret] = field(default_factory=lambda: _NO_KEYS)  # name -> 32 bytes in base64
@@ -42,11 +42,11 @@ class Encryption:
 
     @property
     def must_rewrite(self) -> bool:
-        """Whether the target writes already, but older data remains."""
+        """Whether the target key already encrypts new data, but older data still has to be rewritten."""
         return bool(self.target) and self.providers[0] == self.target and not self.rewritten
 
     def dump(self) -> Secret:
-        """Convert to one secret text for the record."""
+        """Serialize the configuration to one secret JSON text for the record."""
         document = {
             "providers": list(self.providers),
             "keys": {name: key.reveal() for name, key in self.keys.items()},
@@ -67,12 +67,12 @@ def parse(text: Secret | None) -> Encryption | None:
 
 
 def founding(seed: Secret) -> Encryption:
-    """For a cluster without data. `seed` = 64 hexadecimal digits."""
+    """Return the encryption configuration for a new cluster without data. `seed` is 64 hexadecimal digits."""
     return Encryption(providers=("key1", IDENTITY), keys={"key1": _key(seed)}, serial=1)
 
 
 def to_new_key(now: Encryption, seed: Secret) -> Encryption:
-    """Start a rotation to a new key. An unfinished one is returned unchanged."""
+    """Start a rotation to a new key. If a rotation is already in progress, `now` is returned unchanged."""
     if not now.settled:
         return now
     serial = now.serial + 1
@@ -95,7 +95,7 @@ def to_identity(now: Encryption) -> Encryption:
 
 
 def advance(now: Encryption) -> Encryption:
-    """The next state, after every API server uses this one (and, if it `must_rewrite`, everything is rewritten)."""
+    """Return the rotation's next stage, once every API server uses `now` and, if it `must_rewrite`, all data is rewritten."""
     if now.settled:
         return now
     if now.providers[0] != now.target:
@@ -110,7 +110,7 @@ def advance(now: Encryption) -> Encryption:
 
 
 def over(data: Encryption | None, now: Encryption | None) -> Encryption | None:
-    """Configuration for API servers after a restore of data with this configuration.
+    """Return the API servers' configuration after a restore of a backup that was encrypted with the configuration `data`.
 
     They read with the data's keys and write as in `now`. If these differ, a rotation rewrites everything and then removes the
     data's keys. Each value names its key, so these keep their names; a key of `now` with the same name is renamed.
@@ -132,7 +132,10 @@ def over(data: Encryption | None, now: Encryption | None) -> Encryption | None:
 
 
 def list_unknown_keys(listed: str, recorded: Encryption | None) -> list[str]:
-    """Name the keys of a server that the record neither has nor has retired. `listed` has words `NAME:DIGEST`, writer first."""
+    """Return an API server's keys that the record neither holds nor has retired.
+
+    `listed` is `NAME:DIGEST` words, writer first.
+    """
     recorded = recorded or Encryption()
     known = {hashlib.sha256(key.reveal().encode()).hexdigest()[:16] for key in recorded.keys.values()}
     # The last stage of a rotation is recorded before the servers drop the former key, with which they only read by then.
@@ -147,7 +150,10 @@ def list_unknown_keys(listed: str, recorded: Encryption | None) -> list[str]:
 
 
 def with_keys_of(server: Encryption, recorded: Encryption) -> Encryption:
-    """Add a server's keys, with a rotation that rewrites what they have encrypted. Of two with one name, the server's stays."""
+    """Add an API server's keys to `recorded`, and start a rotation that rewrites their data.
+
+    If names clash, the server's key wins.
+    """
     return Encryption(
         providers=tuple(dict.fromkeys([*recorded.providers, *server.providers])),
         keys={**recorded.keys, **server.keys},

@@ -30,7 +30,7 @@ TRANSFER = "Transfer"  # `phase` of a `progress` in bytes that is shown whether 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class HeldPod:
-    """A pod that holds up a drain, or has done so."""
+    """A pod that blocks a drain, or that blocked it earlier."""
 
     pod: str  # namespace/name
     why: str = ""  # masked; empty once it is gone
@@ -39,7 +39,7 @@ class HeldPod:
 
 
 class Activity(str):
-    """A note that only tells how the work goes. On a terminal it vanishes; other notes are results or announcements, and stay.
+    """A progress note, which vanishes on a terminal. Other notes are results or announcements, and stay visible.
 
     It is a text, so that it passes through every function that takes one.
     """
@@ -48,13 +48,13 @@ class Activity(str):
 
 
 class NodeTrouble(str):
-    """A warning that is the summary of a node's error. People get it only if the command does not end with that error."""
+    """A warning that summarizes a node's error. Users see the warning only if the command does not end with that error."""
 
     __slots__ = ()
 
 
 class PodNote(Activity):
-    """A drain's note about a pod. It is a text, because callers of `drain` pass any function that takes one."""
+    """A drain's progress note about a pod. It is a `str`, because callers of `drain` pass any function that takes a string."""
 
     __slots__ = ("held",)
     held: HeldPod
@@ -68,7 +68,7 @@ class PodNote(Activity):
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Event:
-    """One thing that happened."""
+    """One event of a run, such as the start of a phase or a warning."""
 
     kind: Kind
     phase: str = ""

@@ -1,4 +1,4 @@
-"""Why a cluster could not be recovered without this machine."""
+"""Describes a missing or outdated state export, which means that the cluster could not be recovered without this machine."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from typing import Literal
 
 @dataclass(frozen=True, kw_only=True)
 class ExportGap:
-    """`missing`: no export opens without this machine. `outdated`: the last one lacks the backups' key or location."""
+    """A problem with the state export. `missing`: no export can be opened without this machine.
+
+    `outdated`: the last export lacks the backups' key or location.
+    """
 
     kind: Literal["missing", "outdated"]
     text: str  # one sentence, without a full stop

@@ -31,11 +31,11 @@ class Facts:
 
     @property
     def through(self) -> str:
-        """The node through which sloth has reached this one in the mesh; "" if it was reached at its own address."""
+        """The mesh node through which sloth reached this node, or "" if the node was reached at its own address."""
         return self.get("ssh.through")
 
     def below(self, prefix: str) -> dict[str, str]:
-        """The facts whose keys begin with `prefix`, without it."""
+        """Return the facts whose keys begin with `prefix`, with the prefix removed."""
         return {key.removeprefix(prefix): value for key, value in self.values.items() if key.startswith(prefix)}
 
     def get(self, key: str, default: str = "") -> str:

@@ -1,4 +1,4 @@
-"""What a check found, for every part that says whether something is healthy."""
+"""Defines findings: the results of checks, shared by every part of sloth that reports whether something is healthy."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Finding:
         return first if isinstance(first, RunOperation) else None
 
     def as_dict(self) -> dict[str, Any]:
-        """Return it as a row of JSON output."""
+        """Return the finding as a row of JSON output."""
         return {
             "area": self.area,
             "subject": self.subject,
@@ -76,7 +76,10 @@ class Finding:
 
 
 def quote(source: str, *texts: str) -> tuple[Evidence, ...]:
-    """Make evidence of the texts that are not empty. Of a long one the middle is left out: Go's errors end with the reason."""
+    """Create redacted evidence from the non-empty `texts`.
+
+    A long text loses its middle, because Go's errors end with the reason.
+    """
     half = _LONGEST // 2
     return tuple(
         Evidence(source=source, text=text if len(text) <= _LONGEST else f"{text[:half]} … {text[-half:]}")

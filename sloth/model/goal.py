@@ -1,4 +1,4 @@
-"""What the unfinished runs on a cluster have set out to do."""
+"""Describes the pending change: the work that the unfinished runs on a cluster still have to do."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from sloth.model.node import Lease
 
 @dataclass(frozen=True, kw_only=True)
 class Goal:
-    """Is in the record from a run's first change until its end. It is no consent: a continued run asks again."""
+    """A pending change, kept in the record from a run's first change until its end.
+
+    It is not consent: a resumed run asks again.
+    """
 
     commands: tuple[str, ...] = ()  # their verbs and targets, such as `nodes replace work-1`
     document: Mapping[str, Any] = field(default_factory=dict)  # the spec, once a run may have written nodes from it
@@ -28,17 +31,17 @@ class Goal:
 
     @property
     def title(self) -> str:
-        """Its commands, for a sentence."""
+        """The commands of the pending change, formatted for use in a sentence."""
         commands = _without(self.commands, ["up"]) or ("up",)
         return " and ".join(f"`sloth {command}`" for command in commands)
 
     @property
     def idle_spares(self) -> frozenset[str]:
-        """The spares that make way for the new machines."""
+        """The spare nodes that make way for the new machines, because their nodes are no longer in `replace`."""
         return frozenset(spare for spare, node in self.spares.items() if node not in self.replace)
 
     def after_removal(self, lease: Lease, location: str) -> Goal:
-        """Return what is left to do once this node is gone."""
+        """Return the pending change that remains once the node of `lease` is removed."""
         name = lease.name
         place = {"provider": lease.provider, "pool": lease.pool, "role": lease.role, "location": location}
         left = self.without([name])
@@ -49,7 +52,7 @@ class Goal:
         )
 
     def without(self, names: Collection[str]) -> Goal:
-        """Return the goal in which these nodes neither come nor go."""
+        """Return the pending change in which the named nodes are neither added, removed nor replaced."""
         return replace(
             self,
             add=_without(self.add, names),
@@ -62,7 +65,7 @@ class Goal:
 
 
 def name_request(verb: str, targets: Iterable[str]) -> str:
-    """Return a command as `Goal.commands` has it, whatever the order of its targets."""
+    """Return a command with sorted targets, in the form that the `commands` field of a pending change stores."""
     return " ".join([verb, *sorted(set(targets))])
 
 

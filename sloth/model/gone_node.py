@@ -1,4 +1,4 @@
-"""What to do about a node that is gone for good, which depends on whether sloth can create machines for it."""
+"""Hints for a node that is permanently lost. The advice depends on whether sloth can create a new machine for the node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ TRUST_IMPORT = "If the plan shows only what you want: sloth up --trust-import"
 
 
 def advise_replacement(lease: Lease, *, has_volumes: bool = False) -> str:
-    """Return the way to a successor. It ends with a command that asks before it changes anything."""
+    """Return a hint on how to replace the node. The hint ends with a command that asks before it changes anything."""
     flag = " --allow-data-loss" if has_volumes else ""
     if lease.ordinal:
         return f"sloth up --replace {lease.name}{flag}"
@@ -22,5 +22,5 @@ def advise_replacement(lease: Lease, *, has_volumes: bool = False) -> str:
 
 
 def advise_giving_up(lease: Lease) -> str:
-    """Return the shortest way to go on without it. A control plane cannot shrink by one node."""
+    """Return a hint on the quickest way to go on without the node. A control plane cannot shrink by one node."""
     return advise_replacement(lease) if lease.role == "control-plane" else f"sloth nodes remove {lease.name}"

@@ -1,4 +1,4 @@
-"""How far a cluster is hardened. The spec asks for a level; nodes get the one in the record, which only `sloth up` moves."""
+"""The hardening levels. The spec requests a level; nodes get the level in the record, which only `sloth up` changes."""
 
 from __future__ import annotations
 
@@ -19,6 +19,6 @@ def wanted_level(spec: ClusterSpec) -> str:
 
 
 def verifies_kubelets(spec: ClusterSpec, record: Record) -> bool:
-    """Whether every kubelet has a certificate of the cluster's authority. One that the user brings may be of any."""
+    """Return whether every kubelet has a certificate from the cluster's CA. A user's own certificate may be from any CA."""
     settings = [spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools)]
     return bool(record.hardening) and not any("tlsCertFile" in each for each in settings)

@@ -1,4 +1,4 @@
-"""What each distribution needs of a host. The checks of the spec, of clouds' offers and of hosts all read it here.
+"""Each distribution's requirements for a host. The checks of the spec, of clouds' machine types and of hosts all use them.
 
 Sources: kubeadm's preflight checks; the pages "Requirements" of docs.k3s.io and docs.rke2.io; K3s's "Resource Profiling".
 """
@@ -30,7 +30,7 @@ class Capacity:
     memory: int  # MiB as the kernel reports them, which is less than the machine is sold with
 
     def describe_shortfall(self, cpus: int, memory: int) -> str:
-        """Say what a machine has too little of; "" if nothing. An amount of 0 is unknown, and is not judged."""
+        """Describe the CPUs or memory that a machine lacks, or return "". An amount of 0 is unknown and is not checked."""
         amounts = ((cpus, self.cpus, "CPUs"), (memory, self.memory, "MiB of memory"))
         return " and ".join(f"{have} of {wanted} {unit}" for have, wanted, unit in amounts if 0 < have < wanted)
 
@@ -94,5 +94,5 @@ _NEEDS = {
 
 
 def needs_of(distribution: str) -> HostNeeds:
-    """Return a distribution's needs; kubeadm's for one of another plugin."""
+    """Return a distribution's host requirements. A distribution from another plugin gets those of kubeadm."""
     return _NEEDS.get(distribution, HostNeeds())

@@ -1,4 +1,4 @@
-"""The id that tells a cluster from others of the same name."""
+"""Derives the id that distinguishes a cluster from other clusters with the same name."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def predates_id(record: Record) -> bool:
 
 
 def with_identity(record: Record, make_seed: Callable[[], Secret]) -> Record:
-    """Add the engine's key and the cluster's id where they are missing."""
+    """Return the record with the Pulumi key and the cluster's id added where they are missing."""
     if record.engine_key is None:
         record = replace(record, engine_key=make_seed())
     elif not record.cluster_id:

@@ -1,4 +1,4 @@
-"""An invitation of a host that nobody can call, as the record keeps it. Its private key is only in the host's script."""
+"""The record's entry for inviting a host that accepts no incoming connections. The private key is only in the host's script."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ State = Literal["open", "called", "adopted", "cancelled", "removed"]
 
 @dataclass(frozen=True, kw_only=True)
 class Invitation:
-    """What sloth needs to find the call on the entry node, and to close it there."""
+    """The data that sloth needs to find an invited host's connection on the entry node, and to close the invitation there."""
 
     node: str
     entry: str  # the node that takes the call
@@ -31,12 +31,12 @@ class Invitation:
 
     @property
     def caller_address(self) -> str:
-        """Of whoever has the one-time key."""
+        """The link-local address of whichever host connects with the one-time key."""
         return str(RANGE[2 * self.number])
 
     @property
     def waiting_address(self) -> str:
-        """Of the host that has used the invitation, until it is adopted."""
+        """The link-local address of the host that has used the invitation, until the host is adopted."""
         return str(RANGE[2 * self.number + 1])
 
     @property

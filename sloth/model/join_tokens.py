@@ -15,14 +15,14 @@ from sloth.model.secret import Secret
 
 @dataclass(frozen=True, kw_only=True)
 class JoinTokens:
-    """An unfinished rotation."""
+    """The new join tokens of an unfinished rotation."""
 
     id: str  # tells it from an earlier one
     agent: Secret  # what workers join with
     server: Secret | None = None  # what servers join with, as the first of them has made it; None = not yet
 
     def dump(self) -> Secret:
-        """Convert to one secret text for the record."""
+        """Serialize the tokens to one secret JSON text for the record."""
         kept = {"id": self.id, "agent": self.agent.reveal(), "server": self.server.reveal() if self.server else None}
         return Secret(json.dumps(kept, sort_keys=True))
 

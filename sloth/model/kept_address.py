@@ -1,4 +1,4 @@
-"""Defines how kept addresses are tagged, and what a cloud plugin provides to manage them.
+"""Defines how public IP addresses that outlive their servers are tagged, and what a cloud plugin provides to manage them.
 
 A kept address has the tags of its cluster and node, and `kept-ID` in place of the cluster's id. Releases that do not know the
 option `keepAddresses` therefore treat the address as another cluster's, and never delete the address.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, kw_only=True)
 class KeptImage:
-    """One name in one archive."""
+    """One image name in an archive that is kept on this machine."""
 
     name: str  # as nodes call it: `docker.io/library/shop:dev`
     sha256: str  # of the archive

@@ -8,7 +8,7 @@ from typing import Literal
 
 @dataclass(frozen=True, kw_only=True)
 class KubeProxySpec:
-    """Whether kube-proxy serves Services, how, and where NodePorts listen."""
+    """The settings of kube-proxy: whether it is enabled, its mode, and the addresses on which NodePorts listen."""
 
     enabled: bool = True
     mode: Literal["auto", "nftables", "iptables"] = "auto"  # auto: the machine's profile, else the record

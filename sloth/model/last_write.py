@@ -1,4 +1,4 @@
-"""Lets interrupted work record that it was interrupted: after Ctrl-C a run sends no other request."""
+"""Lets interrupted work store the fact that it was interrupted. After Ctrl-C, a run sends no other request."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ IS_LAST_WRITE: ContextVar[bool] = ContextVar("last_write", default=False)
 
 @contextmanager
 def last_write() -> Iterator[None]:
-    """Send the requests of this block even if the end was requested. A second Ctrl-C still ends them."""
+    """Send the requests of this block even after Ctrl-C. A second Ctrl-C still cancels them."""
     token = IS_LAST_WRITE.set(True)
     try:
         yield

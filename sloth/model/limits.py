@@ -1,4 +1,4 @@
-"""The one setting that stretches all time limits.
+"""The timeout factor, the one setting that multiplies all time limits.
 
 It applies where a limit is enforced, never where a step is written: so stamps, digests and saved plans do not depend on it.
 """
@@ -18,7 +18,7 @@ EXTENSION = 10  # a step that makes progress may take this many times its limit
 
 
 def parse_factor(text: str) -> float:
-    """The factor as users write it; empty means 1. Raises ValueError."""
+    """Parse the timeout factor as users write it; an empty text means 1. Raises ValueError."""
     try:
         value = float(text.strip() or 1)
     except ValueError:
@@ -29,7 +29,7 @@ def parse_factor(text: str) -> float:
 
 
 def factor() -> float:
-    """The factor of this process. Commands refuse an invalid one before they start; elsewhere it counts as 1."""
+    """Return this process's timeout factor. Commands reject an invalid factor before they start; elsewhere it counts as 1."""
     try:
         return parse_factor(os.environ.get(VARIABLE, ""))
     except ValueError:
@@ -38,7 +38,7 @@ def factor() -> float:
 
 @contextmanager
 def factor_of(text: str) -> Iterator[None]:
-    """Within the block this is the factor, also for processes that sloth starts; empty = leave it as it is."""
+    """Set the timeout factor for the block, and for processes that sloth starts in it. An empty `text` changes nothing."""
     before = os.environ.get(VARIABLE)
     if text:
         os.environ[VARIABLE] = text
@@ -52,10 +52,10 @@ def factor_of(text: str) -> Iterator[None]:
 
 
 def stretched(seconds: float) -> float:
-    """A time limit, multiplied by the factor."""
+    """Return a time limit multiplied by the timeout factor."""
     return seconds * factor()
 
 
 def with_larger_factor(command: str) -> str:
-    """The command to type after a machine was too slow."""
+    """Return `command` with a larger timeout factor, as a hint for when a machine was too slow."""
     return f"{command} {OPTION} {min(LARGEST, math.ceil(factor()) * 3)}"

@@ -1,4 +1,4 @@
-"""What a cluster tells those that link to it: `sloth mesh export`. Nothing in it is secret."""
+"""The data that `sloth mesh export` gives to the clusters that link to this cluster. None of it is secret."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ KIND = "MeshExport"
 
 @dataclass(frozen=True, kw_only=True)
 class LinkedNode:
-    """A node as a peer."""
+    """A node of a linked cluster, described as a WireGuard peer."""
 
     name: str
     public_key: str
@@ -20,7 +20,7 @@ class LinkedNode:
 
 @dataclass(frozen=True, kw_only=True)
 class LinkedCluster:
-    """Ranges, and the nodes that have a mesh key."""
+    """A linked cluster: its address ranges, and its nodes that have a mesh key."""
 
     name: str
     pods: str
@@ -30,7 +30,7 @@ class LinkedCluster:
 
     @property
     def keys(self) -> dict[str, str]:
-        """Node -> public key."""
+        """The public mesh key of each node, by node name."""
         return {node.name: node.public_key for node in self.nodes}
 
     def as_dict(self) -> dict[str, Any]:

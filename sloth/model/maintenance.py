@@ -43,7 +43,7 @@ class MaintenanceSpec:
         return next((start for start in runs_before(self.window, now, 1) if now < start + self.duration), None)
 
     def find_next_window(self, now: float) -> int | None:
-        """Return the first start after this time."""
+        """Return the start of the first maintenance window after `now`, or None."""
         return next_run(self.window, now)
 
 
@@ -55,5 +55,5 @@ class NotifySpec:
     heartbeat: Reference | None = None
 
     def list_references(self) -> list[Reference]:
-        """List those that are set."""
+        """List the secret references of the URLs that are set."""
         return [reference for reference in (self.url, self.heartbeat) if reference]

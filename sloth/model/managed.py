@@ -1,4 +1,4 @@
-"""Input and output of managed services (EKS, GKE, AKS): what to declare, and what a survey saw."""
+"""The input and output of managed services (EKS, GKE, AKS): the resources to declare, and the resources found at the cloud."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ GROUP_LABEL = "sloth.dev/node-group"  # on every node: its pool's name at the cl
 
 @dataclass(frozen=True, kw_only=True)
 class NodePool:
-    """One pool at the cloud. While a pool of the spec is replaced, it has two."""
+    """One node pool at the cloud. While a pool of the spec is being replaced, it has two node pools."""
 
     name: str  # at the cloud, and the logical name of its resource: the spec's name and a generation digit, `work1`
     pool: str  # in the spec
@@ -39,13 +39,13 @@ class NodePool:
 
     @property
     def identity(self) -> str | bool:
-        """What only new nodes can change of `node_role`: the name of an identity, or whether there is a list of rights."""
+        """The part of `node_role` that only new nodes can change: an identity's name, or whether it lists permissions."""
         return self.node_role if isinstance(self.node_role, str) else bool(self.node_role)
 
 
 @dataclass(frozen=True, kw_only=True)
 class ManagedPlan(CloudPlan):
-    """All that a service declares: a pure function of spec, record and survey. `access_api` is never empty."""
+    """The plan of a managed cluster, a pure function of the spec, the record and the survey. `access_api` is never empty."""
 
     version: str  # minor of the control plane, never below the one that it runs
     addons_version: str  # the minor that the cloud's own addons shall fit: in an upgrade, a step after `version`
@@ -93,7 +93,7 @@ class SeenCluster:
 
 @dataclass(frozen=True, kw_only=True)
 class Seen:
-    """The result of a survey."""
+    """The control plane and the resources that a survey of a managed cluster found at the cloud."""
 
     cluster: SeenCluster | None = None
     # All that the program made, cluster and pools too. One is imported after a kill if its name is the logical name, with or
@@ -107,7 +107,7 @@ class Seen:
 
 @dataclass(frozen=True, kw_only=True)
 class Member:
-    """A node as the API lists it."""
+    """A node of a managed cluster, as the Kubernetes API lists it."""
 
     name: str
     pool: str  # in the spec; "" = not sloth's
@@ -123,7 +123,7 @@ class Member:
 
 @dataclass(frozen=True, kw_only=True)
 class Fee:
-    """US dollars for an hour of the control plane."""
+    """The hourly price of a managed control plane, in US dollars."""
 
     standard: float
     extended: float  # after the end of standard support

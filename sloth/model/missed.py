@@ -1,4 +1,4 @@
-"""What nodes have missed while they were away, as kept in `NodeRecord.missed`. `sloth.phases.catch_up` works it off."""
+"""Tracks the changes that nodes missed while unreachable, in `NodeRecord.missed`. `sloth.phases.catch_up` applies them later."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ _WORDS = {
 
 
 def with_missed(record: Record, names: Iterable[str], what: str, value: str = "") -> Record:
-    """Note that these nodes have missed something."""
+    """Return the record with the change `what` marked as missed by the named nodes."""
     return record.with_nodes({name: {"missed": {**record.node(name).missed, what: value}} for name in names})
 
 
 def without_missed(record: Record, names: Iterable[str], done: Collection[str]) -> Record:
-    """Note that these nodes have caught up with something."""
+    """Return the record with the changes in `done` no longer marked as missed by the named nodes."""
     left = {name: {what: value for what, value in record.node(name).missed.items() if what not in done} for name in names}
     return record.with_nodes({name: {"missed": missed} for name, missed in left.items() if name in record.nodes})
 
@@ -50,12 +50,12 @@ def is_shut_out(record: Record, name: str) -> bool:
 
 
 def as_recorded(record: Record, name: str, facts: Facts) -> Facts:
-    """Return a node's facts. One that is shut out counts as no member, whatever it still runs."""
+    """Return a node's facts. A node with etcd data from before a restore counts as not joined, whatever it still runs."""
     return as_no_member(facts) if is_shut_out(record, name) else facts
 
 
 def as_no_member(facts: Facts) -> Facts:
-    """Return the facts without what they say about Kubernetes."""
+    """Return the facts of the node as if it had not joined: without the facts about Kubernetes."""
     others = {key: value for key, value in facts.values.items() if not key.startswith("kube.")}
     return replace(facts, values={**others, "kube.state": "none"})
 
@@ -72,7 +72,7 @@ def missed_images(record: Record, name: str) -> dict[str, str]:
 
 
 def describe_missed(record: Record, name: str) -> list[str]:
-    """List what waits for the node, in words that follow "waiting for NODE:"."""
+    """Describe each change that the node has missed, as a phrase that completes "waiting for NODE:"."""
     images = [
         f"the {'removal' if value == REMOVE else 'loading'} of {image}" for image, value in missed_images(record, name).items()
     ]

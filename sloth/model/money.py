@@ -12,7 +12,7 @@ _FORM = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,2})?) ?([A-Z]{3})")
 
 @dataclass(frozen=True)
 class Money:
-    """Hundredths of a currency."""
+    """An amount of money, in hundredths of its currency."""
 
     cents: int
     currency: str
@@ -21,18 +21,18 @@ class Money:
         return f"{self.cents / 100:.2f} {self.currency}".rstrip()
 
     def as_change(self, times: int = 1) -> str:
-        """`+8.00 EUR a month`."""
+        """Format the amount, multiplied by `times`, as a signed monthly change such as `+8.00 EUR a month`."""
         return f"{times * self.cents / 100:+.2f} {self.currency}".rstrip() + " a month"
 
 
 def parse_money(text: str) -> Money | None:
-    """`12.50 EUR`; None for anything else."""
+    """Parse an amount such as `12.50 EUR`. Return None for any other text."""
     found = _FORM.fullmatch(text.strip())
     return Money(round(float(found[1]) * 100), found[2]) if found else None
 
 
 def add_money(amounts: Iterable[Money]) -> dict[str, float]:
-    """A sum for each currency."""
+    """Return the sum of the amounts for each currency."""
     cents: Counter[str] = Counter()
     for each in amounts:
         cents[each.currency] += each.cents
@@ -40,12 +40,12 @@ def add_money(amounts: Iterable[Money]) -> dict[str, float]:
 
 
 def format_sums(sums: dict[str, float]) -> str:
-    """`12.50 EUR + 30.00 USD`."""
+    """Format sums by currency, as in `12.50 EUR + 30.00 USD`."""
     return " + ".join(f"{amount:.2f} {currency}".rstrip() for currency, amount in sums.items())
 
 
 def split_money(money: Money, weights: Sequence[float]) -> list[Money]:
-    """Parts that add up to it exactly: the largest remainders get the cents that rounding down leaves."""
+    """Split `money` by `weights` into parts that add up exactly. The largest remainders get the cents left by rounding down."""
     total = sum(weights)
     exact = [money.cents * each / total for each in weights]
     cents = [int(each) for each in exact]

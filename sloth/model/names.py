@@ -60,7 +60,7 @@ class Listed:
 
 @dataclass(frozen=True, kw_only=True)
 class NamePlan:
-    """Where the API's name should point."""
+    """The planned DNS records of the API's name: the addresses or the host name to which it should point."""
 
     cluster: str
     host: str  # the API's name, in `zone`
@@ -72,12 +72,12 @@ class NamePlan:
 
     @property
     def alias(self) -> bool:
-        """Whether the target is a name."""
+        """Whether the target is a host name (a CNAME) rather than addresses."""
         return any(_version(target) == 0 for target in self.targets)
 
     @property
     def mark(self) -> str:
-        """Content of the TXT record."""
+        """The content of the TXT record that names the owning cluster."""
         name = f"{CLUSTER_TAG}={self.cluster}"
         return f"{name}/{self.cluster_id}" if self.cluster_id else name
 
@@ -97,7 +97,7 @@ class NamePlan:
         return rf"^({re.escape(_MARK)})?{re.escape(self.host)}\.?$"
 
     def entries(self) -> list[Entry]:
-        """The TXT record first, so that no address exists without it."""
+        """Return the records to publish. The owner's TXT record comes first, so that no address exists without it."""
         kinds = {"AAAA": 6, "A": 4, "CNAME": 0}
         found = {kind: tuple(each for each in self.targets if _version(each) == number) for kind, number in kinds.items()}
         return [
@@ -106,7 +106,7 @@ class NamePlan:
         ]
 
     def listed(self, kind: str, name: str, values: Iterable[Any], token: str, ident: str = "", *, single: bool = False) -> Listed:
-        """Convert a service's list to one format. `single`: its resource is one record."""
+        """Convert records listed by a DNS service to the common format. `single` means one resource per record."""
         plain = tuple(str(value).strip('"').rstrip(".") for value in values)
         part = PARTS.get(kind, kind)
         if single and kind != "TXT":
@@ -126,7 +126,7 @@ class NamePlan:
 
 
 def _version(target: str) -> int:
-    """IP version, 4 or 6; 0 = a name."""
+    """Return the IP version of `target`, 4 or 6, or 0 if it is a host name."""
     try:
         return ipaddress.ip_address(target).version
     except ValueError:

@@ -55,5 +55,5 @@ class NetworkSpec:
     certificate_authorities: tuple[Reference, ...] = ()
 
     def authorities_pem(self) -> str:
-        """All further certificate authorities as one PEM text; "" if there are none. Raises CredentialsError."""
+        """Return the additional CA certificates as one PEM text, or "" if there are none. Raises CredentialsError."""
         return "".join(each.value.reveal() for each in self.certificate_authorities)

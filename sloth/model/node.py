@@ -102,7 +102,7 @@ class Node:
 
 @dataclass(frozen=True, kw_only=True)
 class Identities:
-    """The user's own keys, named as in ssh_config(5)."""
+    """The user's own SSH keys and certificates, with the settings of ssh_config(5)."""
 
     files: tuple[str, ...] = ()
     certificates: tuple[str, ...] = ()

@@ -19,13 +19,13 @@ def list_required_terms(pod_spec: Map) -> list[Map]:
 
 
 def selects_node(pod_spec: Map, name: str, labels: Map) -> bool:
-    """Tell whether a pod's node selector and required affinity admit this node."""
+    """Return whether a pod's node selector and required affinity allow this node."""
     labelled = all(labels.get(key) == value for key, value in (pod_spec.get("nodeSelector") or {}).items())
     return labelled and admits_node(list_required_terms(pod_spec), name, labels)
 
 
 def admits_node(terms: Iterable[Map], name: str, labels: Map) -> bool:
-    """Tell whether one of the terms holds. Without terms every node is admitted; an empty term admits none."""
+    """Return whether the node matches one of the affinity terms. Without terms any node matches; an empty term matches none."""
     results = [_meets_term(term, name, labels) for term in terms]
     return not results or any(results)
 
@@ -52,7 +52,7 @@ def meets(requirement: Map, labels: Map) -> bool:
 
 
 def is_ready(node: Map) -> bool:
-    """Tell whether nothing says that the node is not Ready."""
+    """Return whether the node is Ready. A node without a Ready condition counts as Ready."""
     conditions = node.get("status", {}).get("conditions") or ()
     return all(condition["status"] == "True" for condition in conditions if condition["type"] == "Ready")
 

@@ -1,4 +1,4 @@
-"""What makes a node a member of one cluster, and how to stop and start it."""
+"""Describes the files that make a node a member of one cluster, and how to stop and start the node's services."""
 
 from __future__ import annotations
 

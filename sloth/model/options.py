@@ -35,7 +35,7 @@ class Environment:
 
 @dataclass(frozen=True)
 class Options:
-    """Values of the common options, and who gave them."""
+    """The values of the options that all commands share, and the user who runs the command."""
 
     files: tuple[Path, ...] = ()
     env: str = ""  # name of an overlay beside the first file: sloth.d/ENV.yaml

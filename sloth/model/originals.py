@@ -1,4 +1,4 @@
-"""The record's list of what the engine has created at a cloud.
+"""The record's list of the resources that Pulumi has created at a cloud.
 
 It tells a resource from a copy with the same name and tags, also when the engine's state is lost or a `down` has emptied it.
 """
@@ -18,7 +18,7 @@ _DIGITS = 12  # Azure's ids have 200 characters, and every revision of the recor
 
 @dataclass(frozen=True)
 class Originals:
-    """The resources that were in the engine's state when these nodes were complete."""
+    """The resources that were in the Pulumi state when the creation of `nodes` was complete."""
 
     nodes: frozenset[str] = frozenset()
     digests: Mapping[str, frozenset[str]] = field(default_factory=dict)  # of ids, by type token
@@ -32,19 +32,19 @@ class Originals:
         return cls(frozenset(nodes), {token: frozenset(found) for token, found in digests.items()})
 
     def has(self, item: Found) -> bool:
-        """Whether the engine has created this resource."""
+        """Return whether Pulumi has created this resource."""
         return _digest(item.id) in self.digests.get(item.token, ())
 
 
 def read_originals(record: Record, cloud: str) -> Originals:
-    """Read the list. It says nothing of a node without host keys, whose machine may be newer."""
+    """Read a cloud's created resources from the record. A node without host keys is omitted: its machine may be newer."""
     stored = record.providers.get(cloud, {}).get(_KEY, {})
     nodes = frozenset(node for node in stored.get("nodes", ()) if record.node(node).host_keys)
     return Originals(nodes, {token: frozenset(digests) for token, digests in stored.get("digests", {}).items()})
 
 
 def with_originals(record: Record, cloud: str, originals: Originals) -> Record:
-    """Replace the list."""
+    """Return the record with the cloud's list of created resources replaced."""
     digests = {token: sorted(found) for token, found in sorted(originals.digests.items())}
     memory = {**record.providers.get(cloud, {}), _KEY: {"nodes": sorted(originals.nodes), "digests": digests}}
     return replace(record, providers={**record.providers, cloud: memory})

@@ -1,4 +1,4 @@
-"""What a run does to nodes, and which workloads are down because of it. `sloth.analytics.maintenance` predicts that."""
+"""Describes a run's drains and joins, and the workload outages they cause. `sloth.analytics.maintenance` predicts the outages."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _MOST_PENDING = 10  # pods that are named in text
 
 @dataclass(frozen=True, kw_only=True)
 class Leave:
-    """Nodes that are drained together, or one right after the other."""
+    """A step in which nodes are drained together, or one right after the other."""
 
     nodes: tuple[str, ...]
     returns: bool = False  # they take pods again before the next step
@@ -34,7 +34,7 @@ class Leave:
 
 @dataclass(frozen=True, kw_only=True)
 class Join:
-    """A node that becomes Ready. A member only gets these labels and taints, and this location."""
+    """A step in which a node becomes Ready. A node that has already joined only gets these labels, taints and location."""
 
     name: str
     like: str = ""  # the node that it resembles; else one of its pool, or failing that any of its role
@@ -49,7 +49,7 @@ NodeStep: TypeAlias = Leave | Join
 
 @dataclass(frozen=True, kw_only=True)
 class Downtime:
-    """What happens to one workload. `kind` as in `Deployment`; `nodes` are those whose drain causes it."""
+    """The predicted downtime of one workload. `kind` is written like `Deployment`; draining `nodes` causes the downtime."""
 
     kind: str
     namespace: str
@@ -64,7 +64,7 @@ class Downtime:
 
     @property
     def is_lasting(self) -> bool:
-        """Whether it outlasts the run."""
+        """Whether the downtime continues after the run has ended."""
         return self.fate in ("stays-down", "fewer-pods")
 
     @property
@@ -93,7 +93,7 @@ class StrandedDisk:
 
 @dataclass(frozen=True, kw_only=True)
 class Outages:
-    """The prediction for one run. `unknown` says why there is none; `assumptions` are its guesses and warnings."""
+    """The predicted outages of one run. `unknown` is why there is no prediction; `assumptions` are its guesses and warnings."""
 
     workloads: Sequence[Downtime] = ()
     unknown: str = ""
@@ -107,12 +107,12 @@ class Outages:
 
     @property
     def named(self) -> list[Downtime]:
-        """All lasting outages, and the first of the others."""
+        """The outages to list by name: all lasting outages, and the first few temporary ones."""
         return [*self.lasting, *[each for each in self.workloads if not each.is_lasting][:_MOST_BRIEF]]
 
     @property
     def remarks(self) -> list[str]:
-        """The lines that follow those of `named`."""
+        """The lines after the list of outages: why there is no prediction, how many were omitted, and the assumptions."""
         remarks = [f"the outage is unknown: {self.unknown}"] if self.unknown else []
         if more := len(self.workloads) - len(self.named):
             remarks.append(f"{pluralize(more, 'more workload')} will be down for a while")
@@ -125,7 +125,7 @@ class Outages:
 
     @property
     def text(self) -> str:
-        """Lines that precede a question; "" if no workload goes down."""
+        """The outage summary to print before a confirmation prompt, or "" if no workload goes down."""
         return "".join(["Outage:\n", *(f"  {line}\n" for line in self.lines)]) if self.lines else ""
 
     def as_dict(self) -> dict[str, Any]:
@@ -154,7 +154,7 @@ class Pending:
 
 
 def describe_lost_volume(claim: str, node: str) -> str:
-    """Return why a workload stays down. `claim` is without its namespace."""
+    """Return the message that a workload stays down because its volume is lost. `claim` has no namespace."""
     return f"its volume {claim} is lost with {node}"
 
 
@@ -176,7 +176,7 @@ def sort_downtimes(found: Collection[Downtime]) -> list[Downtime]:
 
 
 def in_turn(groups: Sequence[Sequence[str]]) -> list[NodeStep]:
-    """Return the steps of a rolling operation: each group is back before the next is drained."""
+    """Return the steps of a rolling operation: each batch of nodes is back before the next is drained."""
     return [Leave(nodes=tuple(group), returns=True) for group in groups]
 
 

@@ -1,4 +1,4 @@
-"""Keeps the variables with sloth's own secrets from the programs that it starts.
+"""Hides the environment variables that hold sloth's own secrets from the programs that sloth starts.
 
 They leave `os.environ`, so a child gets them only if its caller asks for that.
 """
@@ -21,20 +21,23 @@ _withheld: dict[str, str] = {}
 
 
 def withhold() -> None:
-    """Take the secrets out of the process's environment. Only the command line does so: a library does not own it."""
+    """Remove sloth's secrets from `os.environ`.
+
+    Only the command line calls this, because a library does not own the environment.
+    """
     for name in VARIABLES:
         if name in os.environ:
             _withheld[name] = os.environ.pop(name)
 
 
 def environment() -> dict[str, str]:
-    """Return the environment with the secrets: to read one, or for a child that is sloth itself."""
+    """Return the environment including the hidden secrets, to read a secret or to start a child that is sloth itself."""
     return {**_withheld, **os.environ}
 
 
 @contextmanager
 def replaced(names: Collection[str], values: Mapping[str, str]) -> Iterator[None]:
-    """Unset these variables and set those, until the block ends."""
+    """Unset the variables in `names` and set the variables in `values`, until the block ends."""
     public = {name: os.environ.pop(name) for name in names if name in os.environ}
     withheld = {name: _withheld.pop(name) for name in names if name in _withheld}
     for name, value in values.items():

@@ -1,4 +1,4 @@
-"""Decides which resources of a survey belong to the cluster. Pure functions, for nodes and managed clusters alike.
+"""Decides which resources found at a cloud belong to the cluster. Pure functions, for both nodes and managed clusters.
 
 sloth imports, changes, logs in to and deletes only what `sort_owners` calls ours. docs/decisions/0039-proof-of-ownership.md
 gives the reasons.
@@ -20,7 +20,7 @@ Verdict = Literal["ours", "namesake", "unproven", "retained"]
 
 @dataclass(frozen=True, kw_only=True)
 class Deletion:
-    """What `down` has learnt from the cluster's API and from the user."""
+    """The facts that `down` has learned from the cluster's API and from the user, and that affect which resources it deletes."""
 
     retained: tuple[str, ...] = ()  # handles of volumes that their reclaim policy keeps
     released: tuple[str, ...] = ()  # handles of the other volumes, and names of Services' load balancers and firewalls
@@ -50,7 +50,7 @@ class Evidence:
 
 @dataclass(frozen=True, kw_only=True)
 class Owners:
-    """A survey, sorted by owner."""
+    """The resources that a survey found, grouped by owner."""
 
     ours: tuple[Found, ...] = ()
     namesakes: tuple[Found, ...] = ()  # of somebody else who uses the cluster's name
@@ -64,22 +64,22 @@ class Owners:
 
     @property
     def others(self) -> tuple[Found, ...]:
-        """All that must not be touched."""
+        """All resources that sloth must not touch: those of another cluster, of unproven ownership, or retained."""
         return (*self.namesakes, *self.unproven, *self.retained)
 
     @property
     def occupied(self) -> list[Found]:
-        """Our groups that stay, because their deletion would take along what must not be touched."""
+        """The cluster's resource groups that stay, because deleting them would delete resources that must not be touched."""
         return [item for item in self.ours if item.kind == "group" and self.others_in(item)]
 
     @property
     def in_use(self) -> list[Found]:
-        """Our resources that stay for the obstacles, until a later deletion."""
+        """The cluster's resources that stay until a later deletion, because others use its network or firewall."""
         return [item for item in self.ours if self.obstacles and may_serve_others(item)]
 
     @property
     def deletable(self) -> list[Found]:
-        """All that `down` deletes."""
+        """All resources that `down` deletes."""
         staying = [*self.occupied, *self.in_use]
         return [item for item in self.ours if not item.stays and item not in staying]
 
@@ -89,35 +89,35 @@ class Owners:
         return bool(self.namesakes) and all(item.reusable for item in self.ours)
 
     def others_in(self, parent: Found) -> list[Found]:
-        """Return what a resource holds that must not be touched."""
+        """Return the resources inside `parent` that must not be touched."""
         return [item for item in self.others if item.parent == parent.id]
 
 
 def key_of(item: Found) -> Key:
-    """Identify a resource. Azure spells one id in several cases."""
+    """Return a resource's type token and lower-case id. Azure spells the same id in different cases."""
     return item.token, item.id.lower()
 
 
 def describe(item: Found, cloud: str) -> str:
-    """Name a resource for people."""
+    """Describe a resource for the user: its kind, name, cloud and id."""
     return f"{item.kind} {item.name} ({cloud}, {item.id})"
 
 
 def may_serve_others(item: Found) -> bool:
-    """Whether another server in the cluster's network may need it: network, firewall, NAT, and the free parts beside them."""
+    """Return whether another server in the cluster's network may need the resource: network, firewall, NAT and free extras."""
     if item.kind == "address":
         return item.name.endswith("-nat-address")
     return not (item.node or item.stays or item.kind in ("server", "volume", "load balancer"))
 
 
 def describe_obstacles(owners: Owners, cloud: str) -> list[str]:
-    """Name the obstacles and their effect."""
+    """Return a message for each foreign resource that uses the cluster's network or firewall."""
     effect = "is not the cluster's, and uses its network or firewall; both stay"
     return [f"{describe(item, cloud)} {effect}" for item in owners.obstacles]
 
 
 def describe_in_use(owners: Owners, cloud: str) -> list[str]:
-    """Name what stays for the obstacles."""
+    """Return a message for each of the cluster's resources that stays because others use the network or firewall."""
     return [
         f"{describe(item, cloud)}: it stays while others use the network or firewall{', and costs money' * item.billable}"
         for item in owners.in_use
@@ -125,7 +125,7 @@ def describe_in_use(owners: Owners, cloud: str) -> list[str]:
 
 
 def has_handle(item: Found, handles: Iterable[str]) -> bool:
-    """Whether Kubernetes means this resource by one of these volume handles or names of load balancers and firewalls."""
+    """Return whether the resource matches one of Kubernetes' volume handles, load balancer names or firewall names."""
     if item.kind in ("load balancer", "firewall"):
         return item.name in handles
     if item.kind != "volume":
@@ -138,7 +138,7 @@ def has_handle(item: Found, handles: Iterable[str]) -> bool:
 
 
 def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
-    """Whether a part without tags is the declared one.
+    """Return whether a live resource that has no tags is the resource that sloth declared.
 
     The ids of most contain that of a resource of ours. Google's are mere names, so description and network must match; it
     returns a network as a link that ends with the id.
@@ -149,7 +149,7 @@ def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> b
 
 
 def has_founded(found: Sequence[Found], cluster_id: str, *, created: Set[Key], imported: Set[Key]) -> bool:
-    """Whether the engine's state shows that its record began the cluster in a survey.
+    """Return whether the Pulumi state shows that its record originally created the cluster that the survey found.
 
     Before ids, the first `up` of a second record imported the resources of the first, and then failed.
     """
@@ -160,7 +160,7 @@ def has_founded(found: Sequence[Found], cluster_id: str, *, created: Set[Key], i
 
 
 def sort_owners(found: Sequence[Found], evidence: Evidence) -> Owners:
-    """Sort a survey by owner."""
+    """Group the resources that a survey found by owner."""
     # Where ids are names, a list that lags has a resource twice: as ours, and as that of a deleted cluster.
     own_keys = {key_of(item) for item in found if item.cluster_id and item.cluster_id == evidence.cluster_id}
     found = [item for item in found if key_of(item) not in own_keys or item.cluster_id == evidence.cluster_id]
@@ -204,7 +204,7 @@ class _Judge:
         self._contested |= any((item.token, item.name) in self._proven_names for item in untagged)
 
     def decide(self, item: Found) -> Verdict:
-        """Say whose a resource is, unless a reclaim policy keeps it or may do so."""
+        """Return the owner of a resource, or `retained` or `unproven` if a reclaim policy keeps it or may keep it."""
         if is_retained(item, self._deletion.retained):
             return "retained"
         verdict = self._decide_owner(item)
@@ -215,12 +215,12 @@ class _Judge:
         return verdict
 
     def _is_data_disk(self, item: Found) -> bool:
-        """Whether it is a volume, and no system disk: those are in a server, or have its name."""
+        """Return whether the resource is a data volume. A system disk is inside a server, or has the server's name."""
         has_servers_name = bool(item.node) and item.name.endswith(item.node) and f"{item.node}-" not in item.name
         return item.kind == "volume" and not has_servers_name and all(item.parent != server.id for server in self._servers)
 
     def _may_be_copy(self, item: Found) -> bool:
-        """Whether a resource that the state lacks may have our id only because somebody copied it with its tags."""
+        """Return whether a resource missing from the Pulumi state may have the cluster's id only from copied tags."""
         evidence = self._evidence
         if key_of(item) in evidence.doubted or self._is_no_original(item):
             return True
@@ -238,7 +238,7 @@ class _Judge:
         return any(map(self._was_created, alike))
 
     def _is_no_original(self, item: Found) -> bool:
-        """Whether the record would list the resource if the engine had created it, and does not."""
+        """Return whether the record does not list the resource, although it would if Pulumi had created the resource."""
         originals = self._evidence.originals
         if self._evidence.is_vacated:
             return not originals.has(item)
@@ -254,7 +254,7 @@ class _Judge:
         return self._evidence.is_deleting and item.token in originals.digests
 
     def _decide_owner(self, item: Found) -> Verdict:
-        """Apply the first rule that fits."""
+        """Return the owner of a resource by the first rule that matches."""
         if item.reusable:
             return self._decide_reusable(item)
         if item.cluster_id and not self._has_our_id(item):
@@ -285,7 +285,7 @@ class _Judge:
         return "unproven" if item.cluster_id is None and item.node in self._evidence.settled else "ours"
 
     def _name_counts(self, item: Found) -> bool:
-        """Whether a resource without an id may be one that this cluster created and the engine's state has missed."""
+        """Return whether a resource without a cluster id may have been created by this cluster and missed by Pulumi's state."""
         evidence = self._evidence
         if self._contested or (item.kind, item.name) in evidence.foreign or (item.token, item.name) in self._proven_names:
             return False
@@ -306,18 +306,21 @@ class _Judge:
 
 
 def _is_external(item: Found) -> bool:
-    """Whether sloth did not create it. Its own volumes belong to nodes; a driver may give others the cluster's tags."""
+    """Return whether sloth did not create the resource.
+
+    sloth's volumes belong to nodes; a CSI driver may give other volumes the cluster's tags.
+    """
     return item.external or (item.kind == "volume" and not item.node)
 
 
 def is_retained(item: Found, handles: Sequence[str]) -> bool:
-    """Whether one of these handles may mean it. To keep a disk, its name at the end of a handle is enough."""
+    """Return whether one of the retained `handles` may refer to this volume. Its name at the end of a handle is enough."""
     names = {handle.rpartition("/")[2] for handle in handles}
     return item.kind == "volume" and (item.name in names or has_handle(item, handles))
 
 
 def _with_own_jump_host(ours: Sequence[Found]) -> tuple[Found, ...]:
-    """Reach private machines through one of ours: the survey has chosen among all with the cluster's name."""
+    """Route private machines through a jump host of this cluster. The survey chose among all machines with the cluster's name."""
     machines = sorted((item.machine for item in ours if item.machine), key=lambda machine: machine.name)
     own_ids = {machine.id for machine in machines}
     public = next((machine for machine in machines if machine.address and not machine.jump), None)

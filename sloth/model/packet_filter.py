@@ -20,12 +20,12 @@ def bypasses_filter(spec: ClusterSpec) -> bool:
 
 
 def list_limited_clients(spec: ClusterSpec) -> list[ClientSpec]:
-    """List the clients that only the filter keeps from pods or Services."""
+    """List the mesh clients whose access to pods or Services is restricted only by the nftables filter."""
     return [client for client in spec.mesh.clients if not {"pods", "services"} <= set(client.reach)]
 
 
 def _replaces_kube_proxy(spec: ClusterSpec) -> bool:
-    """Tell whether Cilium's values ask for that. Its eBPF NodePorts and host routing both depend on this switch."""
+    """Return whether Cilium's values enable kube-proxy replacement, on which its eBPF NodePorts and host routing depend."""
     chart = next((addon.values.get("chart") for addon in spec.addons if addon.name == "cilium"), None)
     if not isinstance(chart, Mapping):
         return False

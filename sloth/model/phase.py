@@ -1,4 +1,4 @@
-"""Phases and their orders.
+"""Defines phases, and the requests that they yield to the runner.
 
 A phase is a generator: it yields orders and receives their results, but does nothing itself. The runner (`sloth.engine.runner`)
 executes orders with real adapters, or with rehearsing ones.
@@ -39,7 +39,7 @@ class Each:
 
 @dataclass(frozen=True, kw_only=True)
 class Api:
-    """Work with the Kubernetes API as the cluster's administrator. Answer: what `work` returns.
+    """Work with the Kubernetes API as the cluster's administrator. Result: the return value of `work`.
 
     `work` gets a `sloth.kube.Client`, and a function that shows a note to the user. The client connects through the first of the
     `servers` that lets it in, and through the next one if that fails. In a rehearsal it sends every change as a dry run.
@@ -61,7 +61,7 @@ class Api:
 
 @dataclass(frozen=True)
 class Prefetch:
-    """Begin an order that only reads, and go on at once. Result: None.
+    """Start a read-only API request in the background, and continue at once. Result: None.
 
     A later order with equal `inputs` and servers gets its answer, unless the run has changed anything.
     """
@@ -71,7 +71,7 @@ class Prefetch:
 
 @dataclass(frozen=True)
 class AtService:
-    """Work with a managed cluster's `sloth.contracts.managed.Service`. Answer: what `work` returns.
+    """Work with a managed cluster's `sloth.contracts.managed.Service`. Result: the return value of `work`.
 
     With `changes`, the answer says whether anything changed.
     """
@@ -146,7 +146,7 @@ class DestroyMachines:
 
 @dataclass(frozen=True, kw_only=True)
 class ListOriginals:
-    """List what the engine has created. Result: Originals, or None if the record needs no update."""
+    """List the resources that Pulumi has created. Result: that list, or None if the record needs no update."""
 
     provider: str
 
@@ -194,7 +194,7 @@ class BalanceApi:
 
 @dataclass(frozen=True, kw_only=True)
 class PublishDns:
-    """Publish the API's name in that provider's DNS as in `wanted`; None = delete `before`. Result: whether it changed."""
+    """Publish the API's DNS records as in `wanted`, or delete `before` if `wanted` is None. Result: whether anything changed."""
 
     provider: str
     wanted: NamePlan | None
@@ -204,7 +204,7 @@ class PublishDns:
 
 @dataclass(frozen=True, kw_only=True)
 class Together:
-    """Execute orders about machines in parallel. Result: the tuple of their results, in order.
+    """Execute requests about machines in parallel. Result: the tuple of their results, in order.
 
     All finish before a failure is raised at the `yield`: a single one as itself, several as ManyErrors.
     """
@@ -247,11 +247,11 @@ PhaseRun: TypeAlias = Generator[Order, Any, Cluster]
 
 
 class Phase(Protocol):
-    """One part of a flow. `title` is a short sentence for people."""
+    """One part of a workflow. `title` is a short sentence for the user."""
 
     @property
     def title(self) -> str:
-        """Shown by every view and written to the journal."""
+        """The phase's title, which every view shows and the operation log stores."""
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Yield orders; return the resulting cluster."""
+        """Yield requests to the runner, and return the resulting cluster."""

@@ -86,7 +86,7 @@ class MachineChange:
 
 
 def title_of(action: str, kind: str, name: str) -> str:
-    """Title of a MachineChange, also in JSON form."""
+    """Return the title of a MachineChange from its fields, so that it also works for a change in JSON form."""
     return f"{action} machine" if kind == SERVER else f"{action} {kind} {name}".rstrip()
 
 

@@ -1,4 +1,4 @@
-"""Keeps the output of other programs from members who could learn a guessable secret from it."""
+"""Withholds the output of other programs from web UI members, who could learn a guessable secret from that output."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _log = logging.getLogger(__name__)
 
 
 def quote_output(text: str) -> str:
-    """Return a program's output as evidence. Whether it is withheld does not depend on what it says."""
+    """Return a program's output as evidence, or a notice if it is withheld. The decision does not depend on the output."""
     if not text or not has_guessable_secret():
         return text
     from sloth.model.redaction import redact  # its patterns would slow every start

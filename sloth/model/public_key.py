@@ -2,5 +2,5 @@
 
 
 def bare(line: str) -> str:
-    """A public key without its comment, for comparisons: `type base64`."""
+    """Return a public key without its comment, as `type base64`, for comparisons."""
     return " ".join(line.split()[:2])

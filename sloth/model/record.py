@@ -56,23 +56,23 @@ class NodeRecord:
 
     @property
     def is_complete(self) -> bool:
-        """Whether it has joined and got all of its first set-up."""
+        """Whether the node has joined and has finished its first host set-up."""
         return self.joined and not self.setup_pending
 
     @property
     def is_staying(self) -> bool:
-        """Whether it has had a machine, and its removal has not begun."""
+        """Whether the node has had a machine, and its removal has not begun."""
         return not self.leaving and (self.joined or bool(self.host_keys))
 
     @property
     def was_reached(self) -> bool:
-        """Whether sloth has worked on its machine, so that its recorded login is proven."""
+        """Whether sloth has worked on the node's machine, which proves that the recorded login works."""
         return self.joined or bool(self.mesh_public_key)
 
 
 @dataclass(frozen=True, kw_only=True)
 class DeployedImage:
-    """An image from `sloth app`. It counts while the spec has `written`."""
+    """An image deployed with `sloth app`. It overrides the spec for as long as the spec's image is still `written`."""
 
     image: str
     written: str
@@ -90,7 +90,7 @@ class Deploy:
 
 @dataclass(frozen=True, kw_only=True)
 class FailedDeploy:
-    """The last deploy of an application, if that has failed."""
+    """The last deploy of an application, if that deploy failed."""
 
     version: str
     at: int  # Unix seconds
@@ -101,7 +101,7 @@ class FailedDeploy:
 
 @dataclass(frozen=True, kw_only=True)
 class Record:
-    """The record. Every save increments `revision` (compare-and-swap)."""
+    """The persistent state of one cluster. Every save increments `revision` (compare-and-swap)."""
 
     cluster: str
     schema: int = SCHEMA  # as stored; releases that know only a lower one refuse the state
@@ -191,7 +191,7 @@ class Record:
         return self.nodes.get(name) or NodeRecord()
 
     def ssh_key_for(self, name: str) -> Secret | None:
-        """The private key of the cluster that opens that node."""
+        """Return the cluster's private SSH key that the named node accepts."""
         return self.node(name).ssh_key or self.ssh_key
 
     def with_node(self, name: str, **changes: Any) -> Record:
@@ -215,7 +215,7 @@ class Record:
         return replace(self, components={**kept, version: dict(components)})
 
     def with_loaded_images(self, names: Collection[str]) -> Record:
-        """Add these names, or move them to the end."""
+        """Return the record with these names added to `loaded_images`, or moved to its end."""
         return replace(self, loaded_images=(*(each for each in self.loaded_images if each not in names), *dict.fromkeys(names)))
 
     def without_loaded_image(self, name: str) -> Record:
@@ -233,7 +233,7 @@ class Record:
         return next((str(pin["version"]) for pin in pins if pin["name"] == artifact), "")
 
     def with_deploy(self, name: str, image: DeployedImage | None) -> Record:
-        """Record that an application has that image, or else the spec's, or is gone. Its last failure is over."""
+        """Record an application's deployed image, and clear its last failure. None means the spec's image, or removal."""
         images = {other: kept for other, kept in self.deployed_images.items() if other != name}
         if image and image.image != image.written:
             images[name] = image
@@ -242,11 +242,14 @@ class Record:
         return replace(self, deployed_images=images, failed_deploys=failures, rolled_back_deploys=digests)
 
     def with_entry_notes(self, **fields: Any) -> Record:
-        """Set fields about the spec's addons, unless an older release, which would refuse them, may still read this state."""
+        """Set the addon fields that need schema 2.
+
+        Does nothing while an older release, which would refuse them, may still read this state.
+        """
         return replace(self, **fields) if self.schema > FIRST_SCHEMA else self
 
     def with_unproven(self, names: Collection[str] = (), *, proven: Collection[str] = ()) -> Record:
-        """Note that these addons have changed and are not known to work, and that the `proven` addons work."""
+        """Mark the addons in `names` as changed and not known to work, and the addons in `proven` as working."""
         return self.with_entry_notes(unproven_addons=tuple(sorted({*self.unproven_addons, *names}.difference(proven))))
 
     def without_addon(self, name: str) -> Record:
@@ -258,7 +261,7 @@ class Record:
         )
 
     def architecture(self, name: str) -> str:
-        """That of the node's machine type, else what the node last reported."""
+        """Return the architecture of the node's machine type, or else the architecture that the node last reported."""
         placed = (self.placements(provider).get(name, EMPTY).get("architecture") for provider in self.providers)
         return str(next(filter(None, placed), self.node(name).architecture))
 
@@ -267,12 +270,12 @@ class Record:
 
     @property
     def founded(self) -> bool:
-        """Whether some node is or was a member, or a service was asked for the cluster: from then on its version is fixed."""
+        """Whether a node has ever joined or a managed cluster was requested. From then on, the version is fixed."""
         return bool(self.managed) or any(node.joined for node in self.nodes.values())
 
     @property
     def nodes_document(self) -> Mapping[str, Any]:
-        """The spec from which nodes were last written, also by a run that has not finished."""
+        """The spec from which the nodes were last configured, even if that run has not finished."""
         return self.goal.document if self.goal and self.goal.document else self.document
 
     @property
@@ -283,7 +286,7 @@ class Record:
 
     @property
     def moving_server(self) -> str:
-        """The only control-plane node if its move to new servers has begun, otherwise ""."""
+        """The name of the only control-plane node if its move to new nodes has begun, otherwise ""."""
         name = self.only_server
         return name if self.node(name).successors or self.node(name).leaving else ""
 

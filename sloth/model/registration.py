@@ -1,4 +1,4 @@
-"""Finds members whose Node object was deleted. A kubelet registers its node only when the kubelet starts."""
+"""Finds joined nodes whose Node object was deleted. A kubelet registers its node only when the kubelet starts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _REGISTERING_UNITS = ("kubelet", "k3s-agent", "rke2-agent")
 
 
 def list_unregistered(record: Record, facts: Mapping[str, Facts]) -> list[str]:
-    """List the members that Kubernetes does not know. The list is empty if no control-plane node could list the Nodes."""
+    """List the joined nodes that have no Node object. The list is empty if no control-plane node could list the Nodes."""
     lists = [fact.get("kube.nodes") for fact in facts.values() if "kube.nodes" in fact.values]
     known = {word.rpartition(":")[0] for listed in lists for word in listed.split()}
     members = [name for name, fact in facts.items() if fact.get("kube.state") == "joined" and not fact.is_untouched]

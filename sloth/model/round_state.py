@@ -1,4 +1,4 @@
-"""What rounds of `sloth maintain` remember. It is no part of the record, so that an idle round changes nothing there."""
+"""The state that `sloth maintain` keeps between runs. It is outside the record, so that an idle run changes nothing there."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.model.record import Record
 
 @dataclass(kw_only=True)
 class RoundState:
-    """The content of round.json. Times are Unix seconds."""
+    """The state of maintenance runs, as stored in round.json. Times are Unix seconds."""
 
     serial: int = 0  # rises only where most of the control plane answers, so that a cut-off node's copy loses
     at: int = 0
@@ -34,19 +34,19 @@ class RoundState:
     tallies: dict[str, object] = field(default_factory=dict)  # application -> its requests, for the next run to compare
 
     def as_json(self) -> bytes:
-        """Return it as one line."""
+        """Serialize the state as one line of JSON."""
         return json.dumps(asdict(self)).encode() + b"\n"
 
 
 def find_own_job(record: Record) -> str:
-    """Return the job that a round has begun and not finished; "" if there is none, or if it is a person's."""
+    """Return the job that a maintenance run has begun and not finished, or "" if there is none or a person started it."""
     if record.upgrade:
         return "patches" if record.upgrade.get("by") == ROUND_VERB else ""
     return "os" if record.update and record.update.note.startswith(ROUND_VERB) else ""
 
 
 def read_newest(texts: Iterable[str]) -> RoundState:
-    """Return the newest of these copies. Damaged copies and unknown fields are skipped."""
+    """Parse the copies of the maintenance state, and return the newest. Damaged copies and unknown fields are skipped."""
     kinds = {name: type(value) for name, value in vars(RoundState()).items()}
     states = [RoundState()]
     for text in texts:

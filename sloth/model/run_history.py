@@ -28,11 +28,11 @@ class RunHistory:
         return self.ids[-1] if self.ids else ""
 
     def includes(self, run: str, saves: int = 0) -> bool:
-        """Return whether this is the state after that many saves of that run, or a later one."""
+        """Return whether this history has reached at least `saves` saves of the run with the id `run`."""
         return saves <= self.saves if run == self.last else not run or run in self.ids
 
     def follows(self, older: RunHistory) -> bool:
-        """Return whether this has grown from another history of the same cluster. Time decides if its ids are all forgotten."""
+        """Return whether this history continues `older`. If all ids of `older` have been dropped, the times decide."""
         is_forgotten = len(self.ids) >= MAX_RUNS and set(self.ids).isdisjoint(older.ids) and 0 < older.at < self.at
         return is_forgotten or self.includes(older.last, older.saves)
 
@@ -40,7 +40,7 @@ class RunHistory:
         return RunHistory(ids=(*self.ids, run)[-MAX_RUNS:], by=by, command=command, at=at)
 
     def with_superseded(self, runs: Iterable[str]) -> RunHistory:
-        """Add the runs of a copy that was given up, so that whoever has that copy counts as behind."""
+        """Add the runs of an abandoned copy of the state, so that whoever has that copy counts as outdated."""
         known = set(self.ids)
         return replace(self, ids=(*self.ids[:-1], *(run for run in runs if run not in known), *self.ids[-1:]))
 

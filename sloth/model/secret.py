@@ -1,4 +1,4 @@
-"""A text that is masked in all output."""
+"""Defines secret values and references to them, and masks known secrets in all output."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Secret:
             learn(value, quotable=quotable)
 
     def reveal(self) -> str:
-        """The value itself, for code that sends or encrypts it."""
+        """Return the plain value, for code that sends or encrypts it."""
         if self._quotable and (whole := self._value.strip()) in _guessable:
             note_read(whole)
         return self._value
@@ -67,12 +67,15 @@ class Reference:
 
     @cached_property
     def value(self) -> Secret:
-        """Raises CredentialsError."""
+        """The secret, which is read on first use. Raises CredentialsError if it cannot be read."""
         return self.read(self.source)
 
 
 def learn(value: str, *, quotable: bool = True) -> None:
-    """Mask this value and its usual encodings from now on; of several lines (a key, a kubeconfig), also random-looking parts."""
+    """Mask `value` and its usual encodings from now on.
+
+    For a multi-line value, such as a key, also mask its random-looking parts.
+    """
     whole = value.strip()
     if len(whole) < _SHORTEST_MASKED:
         return
@@ -94,7 +97,7 @@ def learn(value: str, *, quotable: bool = True) -> None:
 
 
 def list_forms(value: str) -> set[str]:
-    """The texts that give a value away; none if it is too short to be told from ordinary words."""
+    """Return the parts and encodings that would reveal `value`, or none if it is too short to tell from ordinary words."""
     whole = value.strip()
     return {*_list_parts(whole), *_encode(whole)} if len(whole) >= _SHORTEST_MASKED else set()
 
@@ -104,7 +107,7 @@ def _list_parts(text: str) -> list[str]:
 
 
 def _encode(text: str) -> Iterator[str]:
-    """Yield the text as templates and programs write it: in quotes, in an address, and in Base64."""
+    """Yield the text as templates and programs write it: quoted, URL-encoded, and in Base64."""
     data = text.encode(errors="replace")
     yield text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\t", "\\t")
     yield text.replace("'", "''")

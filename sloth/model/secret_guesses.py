@@ -1,4 +1,4 @@
-"""Decides where a guessable secret is masked by its value, while sloth works for the members of a team.
+"""Decides where a guessable secret, such as a weak password, is masked while sloth works for the members of a team.
 
 A mask in a text that a member wrote, such as a name in an error or the log of their pod, would confirm a guess.
 So only the task or thread that has read a guessable secret masks it: no other can print it by accident.
@@ -27,7 +27,7 @@ _OBJECT_NAME = rb'"(?:name|namespace|[a-zA-Z]+Name)": ?"([ !#-~]+)"'
 
 
 class _MemberText:
-    """What members may have written. All tasks and threads of a request share it."""
+    """The words and object names that team members may have written. All tasks and threads of a request share them."""
 
     def __init__(self, words: Iterable[str] = ()) -> None:
         self.words = set(words)
@@ -43,7 +43,10 @@ _read_by_process: set[str] = set()
 
 
 def is_guessable(value: str) -> bool:
-    """Whether a list of words and their variations could contain it. When in doubt it could, unlike in `looks_random`."""
+    """Return whether a dictionary attack could find `value`.
+
+    When in doubt the value counts as guessable, unlike in `looks_random`.
+    """
     if not _MIN_RANDOM_LENGTH <= len(value) < _MIN_KEY_LENGTH:
         return len(value) < _MIN_RANDOM_LENGTH
     bits = sum(min(len(piece) * each, limit) for kind, each, limit in _PIECES for piece in set(re.findall(kind, value)))
@@ -52,7 +55,7 @@ def is_guessable(value: str) -> bool:
 
 @contextmanager
 def work_for_member() -> Iterator[None]:
-    """Apply these rules to the block, and to the tasks and threads that inherit its context."""
+    """Apply the masking rules for team members to the block, and to the tasks and threads that inherit its context."""
     text = _text.set(_MemberText())
     read = _read.set(frozenset())
     try:
@@ -64,7 +67,7 @@ def work_for_member() -> Iterator[None]:
 
 @contextmanager
 def work_for_owner() -> Iterator[None]:
-    """Mask every secret in the block: for text that no member gets, or that none has written."""
+    """Mask every secret in the block. Use this for text that no team member receives, or that no team member has written."""
     text = _text.set(None)
     try:
         yield
@@ -77,7 +80,7 @@ def is_for_member() -> bool:
 
 
 def note_read(value: str) -> None:
-    """Note that the current task or thread has this guessable secret."""
+    """Note that the current task or thread has read this guessable secret."""
     _read_by_process.add(value)
     read = _read.get()
     if read is not None:
@@ -85,13 +88,13 @@ def note_read(value: str) -> None:
 
 
 def note_member_words(words: Iterable[object]) -> None:
-    """Note what members may have written, before work that reads secrets repeats it."""
+    """Note words that team members may have written, before work that reads secrets repeats these words."""
     if text := _text.get():
         text.words.update([str(word) for word in words])
 
 
 def note_object_names(body: bytes) -> None:
-    """Note the names in an answer of the Kubernetes API, unless the work has no secret that they could be a guess at."""
+    """Note the object names in a Kubernetes API response, unless the current task has read no guessable secret."""
     text = _text.get()
     if text and _read.get() != frozenset():
         text.object_names.update([name.decode() for name in re.findall(_OBJECT_NAME, body)])
@@ -114,7 +117,7 @@ def has_guessable_secret() -> bool:
 
 
 def may_be_guess(value: str, forms: Iterable[str]) -> bool:
-    """Whether a copy of this guessable secret, in one of its encodings, must stay unmasked here."""
+    """Return whether this guessable secret, in any of its `forms`, must stay unmasked because a mask would confirm a guess."""
     text = _text.get()
     if text is None:
         return False

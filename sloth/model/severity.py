@@ -7,7 +7,7 @@ from enum import IntEnum
 
 
 class Severity(IntEnum):
-    """From good to bad. Unknown is worse than a warning, because it can hide anything."""
+    """The severity of a finding, from good to bad. Unknown is worse than a warning, because it can hide anything."""
 
     HEALTHY = 0
     WARNING = 1

@@ -25,7 +25,7 @@ class SystemDisk:
 
 @dataclass(frozen=True, kw_only=True)
 class Sizing:
-    """Where the engine's plugin has sizes, by the engine's names of properties. What a cloud does not name never grows."""
+    """The Pulumi property names under which a cloud's plugin holds sizes. A size that a cloud does not name never grows."""
 
     server: str = ""  # the machine type
     volume: str = ""
@@ -36,7 +36,7 @@ class Sizing:
 
 @dataclass(frozen=True, kw_only=True)
 class Measured:
-    """What a cloud has of one node."""
+    """The machine type and disk sizes that a cloud reports for one node."""
 
     size: str = ""  # the machine type; "" without a server
     disks: Mapping[str, int] = field(default_factory=dict)  # those that exist; 0 = the cloud does not report the size
@@ -44,7 +44,7 @@ class Measured:
 
 
 def parse_gib(size: object) -> int:
-    """Read `100Gi` or `100`."""
+    """Parse a size such as `100Gi` or `100` into GiB."""
     return int(str(size).removesuffix("Gi"))
 
 
@@ -71,7 +71,7 @@ def with_disk_size(placement: Mapping[str, Any], disk: str, size: int) -> dict[s
 
 
 def with_growing(placement: Mapping[str, Any], disk: str, size_at_cloud: int | None) -> dict[str, Any]:
-    """Note that a disk's file system has yet to grow; with None, that it has not."""
+    """Return the placement with a note that a disk's file system still has to grow. A size of None removes the note."""
     growing = {name: size for name, size in placement.get(GROWING, {}).items() if name != disk}
     if size_at_cloud is not None:
         growing[disk] = size_at_cloud
@@ -80,7 +80,7 @@ def with_growing(placement: Mapping[str, Any], disk: str, size_at_cloud: int | N
 
 
 def is_ordered_larger(placement: Mapping[str, Any], disk: str) -> bool:
-    """Whether sloth itself enlarges that disk at the cloud."""
+    """Return whether sloth itself has requested a larger size for that disk at the cloud."""
     size = list_disks(placement).get(disk, 0)
     return bool(placement.get(GROWING, {}).get(disk, size) < size)
 

@@ -77,11 +77,11 @@ class PoolSpec:
 
     @property
     def most(self) -> int:
-        """The largest number of nodes that it can have."""
+        """The largest number of nodes that the pool can have."""
         return self.autoscale.max if self.autoscale else self.count
 
     def size(self, present: int) -> int:
-        """The number of nodes that `up` gives it: an autoscaled pool keeps those it has, within its limits."""
+        """Return the number of nodes that `up` gives the pool. An autoscaled pool keeps `present` nodes, within its limits."""
         return max(self.count, min(present, self.most))
 
 
@@ -190,12 +190,12 @@ class OidcSpec:
     scopes: tuple[str, ...] = ()
 
     def choose_scopes(self, offered: Collection[str] | None) -> list[str]:
-        """What a login asks for, given the scopes that the provider offers, if it says."""
+        """Return the scopes that a login requests. `offered` lists the provider's scopes, or is None if they are unknown."""
         usual = (each for each in ("email", "profile", "groups", "offline_access") if each in (offered or ("email", "profile")))
         return list(dict.fromkeys(["openid", *(self.scopes or usual)]))
 
     def read_authority(self) -> str:
-        """PEM; empty for the system's authorities. Raises CredentialsError."""
+        """Return the provider's CA certificate as PEM, or "" to use the system's CAs. Raises CredentialsError."""
         return self.certificate_authority.value.reveal() if self.certificate_authority else ""
 
 
@@ -238,7 +238,7 @@ class ArtifactsSpec:
 
 @dataclass(frozen=True, kw_only=True)
 class UpgradeSpec:
-    """`spec.upgrade`: how nodes take turns in upgrades and updates."""
+    """`spec.upgrade`: the batches in which nodes are upgraded and updated."""
 
     batch: str = "25%"  # of all workers, or a number of them
     canary: bool = True
@@ -328,28 +328,28 @@ class AddonSpec:
     is_deploy: bool = False  # `sloth app deploy` applies the entry, and must undo no change of a secret
 
     def with_image(self, image: str) -> AddonSpec:
-        """Return an application with this image in place of the file's."""
+        """Return the application's entry with `image` in place of the image in the spec file."""
         written = self.written_image or self.values["image"]
         return replace(self, values={**self.values, "image": image}, written_image=written)
 
     @property
     def config_files(self) -> Mapping[str, str]:
-        """An application's `files`: the one next to the spec, by its path in the container."""
+        """An application's `files`: maps each path in the container to a file next to the spec."""
         return dict(self.values.get("files", {})) if self.use else {}
 
     @property
     def external(self) -> bool:
-        """Whether it has a source, and so a name and namespace of its own."""
+        """Whether the entry has its own source, and therefore its own name and namespace."""
         return bool(self.use or self.chart or self.path or self.git or self.oci)
 
     @property
     def has_domain(self) -> bool:
-        """Whether it is an application with a site."""
+        """Whether the entry is an application that serves a site under a domain."""
         return bool(self.use and self.values.get("domain"))
 
     @property
     def has_local_chart(self) -> bool:
-        """Whether `chart` can only be a path. `a/b` is one if it exists, else REPOSITORY/NAME."""
+        """Whether `chart` can only be a local path. `a/b` is a path if it exists, and otherwise REPOSITORY/NAME."""
         return bool(self.chart) and "://" not in self.chart and (self.chart.count("/") != 1 or self.chart[0] in "./~")
 
     @property
@@ -398,11 +398,11 @@ class ClusterSpec:
 
     @property
     def has_rounds(self) -> bool:
-        """Whether it asks for regular rounds of `sloth maintain`."""
+        """Whether the spec asks for scheduled maintenance runs (`sloth maintain`)."""
         return bool(self.maintenance or self.notify.list_references())
 
     def node_references(self) -> list[Reference]:
-        """The references whose values go to nodes."""
+        """List the secret references whose values are sent to nodes."""
         proxy = [self.network.proxy.url] if self.network.proxy else []
         oidc = self.access.oidc
         provider = [oidc.certificate_authority] if oidc and oidc.certificate_authority else []

@@ -1,4 +1,4 @@
-"""What the state remembers of applied edits and secrets, so that an outdated copy cannot undo them."""
+"""The state's history of applied spec edits and secrets, which keeps an outdated copy of the spec from undoing them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ class EditOrigin:
 
 @dataclass(frozen=True, kw_only=True)
 class SpecEdit:
-    """What one run has applied. Without `former`, it changed nothing, but its commit may revert one that no run applied."""
+    """The spec changes that one run has applied.
+
+    Without `former` the run changed nothing, but its commit may revert a commit that no run applied.
+    """
 
     former: Mapping[str, str]  # path -> keyed digest of the value that it had; "" = none
     by: str  # user@host
@@ -41,5 +44,5 @@ class SecretHistory:
 
 
 def mark_foreign(edits: Sequence[SpecEdit], own: Sequence[SpecEdit] = ()) -> tuple[SpecEdit, ...]:
-    """Mark the edits that were not made with the store that has `own`."""
+    """Mark the edits that were made with another state store. `own` lists the edits of this store."""
     return tuple(replace(edit, is_foreign=replace(edit, is_foreign=False) not in own) for edit in edits)

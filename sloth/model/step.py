@@ -1,4 +1,4 @@
-"""Steps on a node. Scripts yield them; only the engine executes them.
+"""Defines the steps that run on a node. Scripts yield steps; only the runner executes them.
 
 A step's shell text is POSIX `sh`, run as root with `LC_ALL=C` and without `set -e` (so write `a && b`). A list of steps is one
 SSH round trip: they run in order and stop at the first failure. Their changes are on disk when the results arrive (see `FLUSH`).
@@ -42,7 +42,7 @@ ONCE = Retry()
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Ask:
-    """Read something. Changes nothing; a rehearsal runs it on existing nodes.
+    """A step that reads something on a node and changes nothing. A dry run executes it on existing nodes.
 
     `run` begins with a reading verb (`sloth.testing.contract.READING_VERBS`). `expected` is the assumed output for a node that
     does not exist yet. With `check` false, a non-zero exit is an answer, not a failure.
@@ -59,7 +59,7 @@ class Ask:
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Feed(Ask):
-    """Talk to a program that an earlier `Do` has left running: `run` gets `data` as its input.
+    """A step that sends input to a program that an earlier `Do` has left running: `run` gets `data` as its input.
 
     Yield it alone. It has none of a batch's overhead, so it suits long transfers. `timeout` counts only silence.
     """
@@ -154,7 +154,7 @@ class Wait:
 
     @property
     def retry(self) -> Retry:
-        """Never retried, because it polls already."""
+        """The retry policy: a Wait is never retried, because it already polls."""
         return ONCE
 
 
@@ -163,7 +163,7 @@ Step: TypeAlias = Ask | Do | Put | Upload | Wait
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class Result:
-    """Result of one step. `predicted` ones are a rehearsal's guess."""
+    """The result of one step. A `predicted` result is a dry run's guess."""
 
     exit: int = 0
     out: str = ""  # stdout, without the trailing newline
@@ -191,11 +191,11 @@ def run_step(step: Step) -> Script[Result]:
 
 
 def run_steps(steps: list[Step]) -> Script[list[Result]]:
-    """The same for several steps in one round trip."""
+    """Yield several steps, which run in one round trip, and return their typed results."""
     return cast(list[Result], (yield steps))
 
 
 def once(steps: Step | list[Step]) -> Script[None]:
-    """A script that sends these steps, if there are any, in one round trip."""
+    """Return a script that runs these steps, if there are any, in one round trip."""
     if steps:
         yield steps

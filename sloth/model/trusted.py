@@ -1,4 +1,4 @@
-"""Which network of `spec.mesh.trusted` a host is on."""
+"""Finds the network of `spec.mesh.trusted` that a host is on."""
 
 from __future__ import annotations
 

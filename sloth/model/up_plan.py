@@ -58,7 +58,7 @@ class MeshChange:
 
 @dataclass(frozen=True, kw_only=True)
 class RestoredVolume:
-    """A volume that gets its data back from a waiting copy."""
+    """A volume whose data is restored from a volume backup that is waiting for it."""
 
     title: str
     node: str
@@ -88,7 +88,7 @@ class PlannedAccount:
 
 @dataclass(frozen=True, kw_only=True)
 class ManagedPlan:
-    """What only a managed cluster's plan has: the nodes that go, and notes on fee and support."""
+    """The parts of a plan that only a managed cluster has: the nodes that are removed, and notes on the fee and support."""
 
     losses: Sequence[str] = ()
     notes: Sequence[str] = ()
@@ -98,7 +98,7 @@ class ManagedPlan:
 
 @dataclass(frozen=True, kw_only=True)
 class Counts:
-    """How many things each action concerns. Only a managed cluster counts `pools`."""
+    """The number of nodes, resources and addons for each action of a plan. Only a managed cluster counts `pools`."""
 
     nodes: Mapping[str, int] = field(default_factory=dict)
     resources: Mapping[str, int] = field(default_factory=dict)
@@ -116,7 +116,7 @@ class PlanFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Background:
-    """What only the screen says. It is in no JSON, and outdates no saved plan."""
+    """Details of a plan that are only shown on the screen. They are not in the JSON, and never make a saved plan outdated."""
 
     is_new: bool = False
     distribution: str = ""
@@ -133,7 +133,7 @@ class Background:
 
 @dataclass(frozen=True, kw_only=True)
 class UpPlan:
-    """The result of a rehearsal of `up`."""
+    """The result of a dry run of `up`."""
 
     cluster: str
     kubernetes: str = ""
@@ -177,10 +177,10 @@ class UpPlan:
 
     @property
     def loses_data(self) -> bool:
-        """Whether it destroys data that still exists, and so needs `--allow-data-loss`."""
+        """Whether the plan destroys data that still exists, and so needs `--allow-data-loss`."""
         in_addons = any(loss.needs == "lose-volumes" for addon in self.addons for loss in addon.losses)
         return in_addons or any(not volume.gone for volume in self.volumes)
 
     def list_losses(self) -> list[str]:
-        """List the data that it destroys, in the words of the guards."""
+        """List the data that the plan destroys, in the same words as the data-loss checks use."""
         return [*map(str, self.volumes), *(loss.text for addon in self.addons for loss in addon.losses)]

@@ -1,4 +1,4 @@
-"""Updates of the operating system: what waits on a node, and how far `sloth nodes update` has come."""
+"""Describes the operating system updates that are pending on a node, and the progress of `sloth nodes update`."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.model.words import printable
 
 @dataclass(frozen=True, kw_only=True)
 class Updates:
-    """What waits on one node."""
+    """The pending operating system updates of one node, and whether the node needs a reboot."""
 
     packages: tuple[str, ...] = ()  # that an update installs
     kept: tuple[str, ...] = ()  # held, pinned, or not to be updated without removing another
@@ -22,7 +22,7 @@ class Updates:
 
     @staticmethod
     def read(facts: Facts) -> Updates:
-        """Parse the facts of `sloth.node_setup.updates`. An answer without its end is an error."""
+        """Parse the facts of `sloth.node_setup.updates`. Output that was cut off is reported as an error."""
         said = {key: printable(value) for key, value in facts.below("updates.").items()}
         reboot = said.get("reboot", "")
         if said.get("state") == "unfinished":
@@ -46,7 +46,7 @@ class Updates:
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateProgress:
-    """The update under way, as the record keeps it."""
+    """The progress of an unfinished `sloth nodes update`, as stored in the record."""
 
     note: str  # on the nodes that it cordons; no other update has the same
     remaining: tuple[str, ...]  # nodes that have not passed the health gate

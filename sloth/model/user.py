@@ -1,4 +1,4 @@
-"""Whoever an operation works for: where its progress goes, and who answers its questions."""
+"""Defines the user of an operation, who sees its progress and answers its questions."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def digest_question(question: str) -> str:
 
 
 def digest_losses(texts: Iterable[str]) -> list[str]:
-    """Hash each line of what a person was shown. The digests are short, because thousands must fit into a variable."""
+    """Hash each line of the losses that the user was shown. The digests are short, because thousands must fit into a variable."""
     return sorted({digest_question(line.strip())[:16] for text in texts for line in text.splitlines()})
 
 
@@ -47,15 +47,15 @@ class User:
 
     @property
     def is_terminal_only(self) -> bool:
-        """Whether they are at a terminal, and no standard stream is a pipe or a file."""
+        """Whether the user is at a terminal, and no standard stream is a pipe or a file."""
         return False
 
     def has_confirmed(self, question: str) -> bool:
-        """Whether they said yes to exactly this question before the operation began."""
+        """Return whether the user said yes to exactly this question before the operation began."""
         return False
 
     def remember_yes(self, question: str) -> None:
-        """Let `has_confirmed` hold for a question that they have just answered."""
+        """Remember that the user has just confirmed `question`, so that `has_confirmed` returns True for it."""
 
     def make_listeners(self) -> list[EventListener]:
         """Return the listeners for one run, which closes them."""
@@ -84,18 +84,18 @@ class User:
         return ""
 
     def begin_command(self) -> None:
-        """Promise a call of `end_command`."""
+        """Signal that a command begins, and that `end_command` will be called."""
 
     def end_command(self, ending: str) -> None:
-        """End all progress. `ending` is what the result or the error is about to tell, which needs no warning."""
+        """End all progress output. `ending` is the text that the result or error will show, so it needs no warning."""
 
     def lend_terminal(self) -> AbstractContextManager[None]:
-        """Show nothing within the block, in which another program may ask on the terminal."""
+        """Suppress all output within the block, so that another program can prompt on the terminal."""
         return nullcontext()
 
 
 class _Process:
-    """Holds who answers for logins that all operations of this process share, such as an MFA session."""
+    """Holds the user who answers prompts for logins that all operations of this process share, such as an MFA session."""
 
     def __init__(self) -> None:
         self.user = User()
@@ -106,7 +106,7 @@ PROCESS = _Process()
 
 
 class AcceptingUser(User):
-    """A user whose flag answers every question with yes. `hear` gets each question; all else goes to `user`."""
+    """A user who has confirmed every question in advance with a flag. `hear` gets each question; all else goes to `user`."""
 
     def __init__(self, user: User, hear: Callable[[str], None]) -> None:
         self._user = user

@@ -19,7 +19,7 @@ _VERSION = re.compile(r"v?(\d+)\.(\d+)\.(\d+)(?:\+[a-z0-9]*?(\d+))?\Z")
 
 
 def parse(version: str) -> tuple[int, int, int, int]:
-    """Major, minor, patch, and a distribution's own number after a `+`. Raises ValueError for an inexact version."""
+    """Parse a version into major, minor, patch and the distribution's number after `+`. Raises ValueError if it is not exact."""
     found = _VERSION.match(version)
     if not found:
         raise ValueError(f"{version!r} is not an exact version")
@@ -43,19 +43,19 @@ def is_component_version(value: object) -> bool:
 
 
 def nearest_release(version: str, listed: Iterable[str]) -> str:
-    """Return the listed release that stands for a version: the last one up to it, in its minor if that is listed."""
+    """Return the newest listed release up to `version`, from the same minor if that is listed, or else the oldest candidate."""
     ordered = newest_first(listed)
     candidates = [release for release in ordered if minor(release) == minor(version)] or ordered
     return next((release for release in candidates if parse(release) <= parse(version)), candidates[-1])
 
 
 def minor(version: str) -> tuple[int, int]:
-    """`(1, 36)` for `v1.36.3`. Raises ValueError."""
+    """Return the major and minor number of a version: `(1, 36)` for `v1.36.3`. Raises ValueError."""
     return parse(version)[:2]
 
 
 def minor_text(version: str) -> str:
-    """`1.36` for `v1.36.3`. Raises ValueError."""
+    """Return the minor version as text: `1.36` for `v1.36.3`. Raises ValueError."""
     return "{}.{}".format(*minor(version))
 
 
@@ -66,17 +66,17 @@ def allows(asked: str, version: str) -> bool:
 
 
 def newest_first(versions: Iterable[str]) -> list[str]:
-    """Sort without duplicates. Raises ValueError."""
+    """Sort versions newest first, without duplicates. Raises ValueError."""
     return sorted(set(versions), key=parse, reverse=True)
 
 
 def reachable(running: str, known: Iterable[str]) -> list[str]:
-    """Known versions that are reachable in one step, newest first: later patches, and those of the next minor."""
+    """Return the known versions that one upgrade can reach, newest first: later patches, and releases of the next minor."""
     return [version for version in newest_first(known) if version != running and not step_problem(running, version)]
 
 
 def step_problem(running: str, target: str) -> str:
-    """Why an upgrade is not possible in one step; "" if it is."""
+    """Return the reason why `running` cannot be upgraded to `target` in one step, or "" if it can."""
     now, then = parse(running), parse(target)
     if then < now:
         return f"{target} is older than {running}, which the cluster runs: downgrades are not possible"
@@ -86,7 +86,7 @@ def step_problem(running: str, target: str) -> str:
 
 
 def skew_problems(servers: Iterable[str], kubelets: Iterable[str], target: str) -> list[str]:
-    """Running API servers and kubelets that are incompatible with the target, as messages.
+    """Return a message for each running API server or kubelet version that is incompatible with `target`.
 
     `servers` and `kubelets` are their current exact versions. Empty if an upgrade to `target` may start.
     """

@@ -21,7 +21,10 @@ class VirtualIpSpec:
 
 @dataclass(frozen=True, kw_only=True)
 class VirtualIpFacts:
-    """What a control-plane node says. Without a virtual IP in the spec, it reports only the first two."""
+    """A control-plane node's facts about the virtual IP.
+
+    Without a virtual IP in the spec, only the first two fields are reported.
+    """
 
     installed: str  # the address that it is set up for
     is_stamped: bool
@@ -39,7 +42,7 @@ class VirtualIpFacts:
 
     @staticmethod
     def read(facts: Facts) -> VirtualIpFacts:
-        """Read them from the inspection."""
+        """Parse the virtual IP's facts from a node's inspection."""
         pairs = (word.rpartition("=") for word in facts.get("vip.networks").split())
         return VirtualIpFacts(
             installed=facts.get(INSTALLED),

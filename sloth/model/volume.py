@@ -42,7 +42,7 @@ Redundancy = Literal["", "spare", "serving", "partial"]
 
 @dataclass(frozen=True, kw_only=True)
 class Volume:
-    """One local volume. Its data is lost when all of its `nodes` are."""
+    """One local volume. Its data is lost when all of its `nodes` are lost."""
 
     name: str  # of the PersistentVolume; `NODE:PATH` for a folder without one
     nodes: tuple[str, ...]
@@ -66,40 +66,40 @@ class Volume:
 
     @property
     def is_rebuilt(self) -> bool:
-        """Whether the removal of its node loses nothing, and the volume is neither migrated nor restored."""
+        """Whether the data is rebuilt from replicas, so that removing its node loses nothing and needs no move or restore."""
         return self.redundancy in ("spare", "serving")
 
     def has_undone(self, backup: str) -> bool:
-        """Whether that backup has data that a restore has gone back from. Names of backups sort by time."""
+        """Return whether `backup` has data that a restore of an older backup has discarded. Backup names sort by time."""
         restored, _, newest = self.undone.partition("..")
         return restored < backup <= newest
 
     @property
     def is_stray(self) -> bool:
-        """Whether it is a folder that no PersistentVolume refers to. No object's name has a colon."""
+        """Whether this is a directory that no PersistentVolume refers to. Only such a name has a colon."""
         return ":" in self.name
 
     def is_among(self, names: Collection[str]) -> bool:
-        """Whether a command names it, by its claim or by its own name."""
+        """Return whether `names` contains the volume's PVC or the volume's own name."""
         return self.id in names or self.name in names
 
     def has_folder_on(self, node: str) -> bool:
-        """Whether that node must have it. Of several nodes, only those that ran its pods would."""
+        """Return whether the directory must exist on `node`. With several nodes, only those that ran its pods have it."""
         return bool(self.path) and self.nodes == (node,)
 
     @property
     def can_be_copied(self) -> bool:
-        """A hand-made volume can be any folder of a host, `/` too, and is left alone."""
+        """Whether sloth may copy the volume. A manually created volume is left alone: it can be any directory, even `/`."""
         return self.provisioned and self.path.startswith("/") and self.path != "/" and len(self.nodes) == 1
 
     @property
     def id(self) -> str:
-        """Its name in commands: the claim's, if it has one."""
+        """The name that commands use for the volume: its PVC if it is bound, or else its own name."""
         return self.claim if self.bound else self.name
 
     @property
     def title(self) -> str:
-        """`PVC shop/orders`, or `volume pvc-1 of the deleted PVC shop/orders`."""
+        """The volume's name for display: `PVC shop/orders`, or `volume pvc-1 of the deleted PVC shop/orders`."""
         if self.is_stray and (self.on_pool_disk or self.is_host_path):
             return f"{HOST_PATH_DATA} in {self.path}"
         if self.is_stray:
@@ -129,7 +129,7 @@ class Volume:
 
 @dataclass(frozen=True, kw_only=True)
 class Move:
-    """The way of a volume from its node, which leaves, to another one."""
+    """The move of a volume from a node that is being removed to another node."""
 
     volume: Volume
     receiver: str
@@ -139,7 +139,7 @@ class Move:
 
     @property
     def path(self) -> str:
-        """The folder on the receiver."""
+        """The path of the volume's directory on the receiving node."""
         folder = (self.owner or self.volume).path.rstrip("/")
         return name_moved_folder(folder, self.volume.nodes[0]) + self.volume.path.rstrip("/").removeprefix(folder)
 
@@ -154,7 +154,7 @@ class Move:
 
 @dataclass(frozen=True, kw_only=True)
 class Base:
-    """The full copy in an earlier backup to which a difference refers. The fields are those of `VolumeCopy`."""
+    """The full volume backup on which a differential backup builds. The fields are those of `VolumeCopy`."""
 
     file: str
     size: int
@@ -164,7 +164,7 @@ class Base:
 
 @dataclass(frozen=True, kw_only=True)
 class VolumeCopy:
-    """The data of a volume as an encrypted `file` at the place of the backups. `taken` is in Unix seconds."""
+    """A volume backup: a volume's data as an encrypted `file` in the backup location. `taken` is in Unix seconds."""
 
     volume: str
     claim: str  # "" if it had none
@@ -187,7 +187,7 @@ class VolumeCopy:
 
     @property
     def parts(self) -> list[VolumeCopy]:
-        """The files that a restore reads, in that order, each described as a copy without a base."""
+        """The files that a restore reads, in order: the full backup, then the differential one. None has a `base`."""
         own = replace(self, base=None)
         return [replace(own, **vars(self.base), is_base=True, paused=False), own] if self.base else [own]
 
@@ -198,7 +198,7 @@ class VolumeCopy:
 
     @property
     def id(self) -> str:
-        """As `Volume.id`."""
+        """The name that commands use for the backed-up volume: its PVC, or else its own name."""
         return self.claim or self.volume
 
     @property
@@ -212,31 +212,31 @@ class VolumeCopy:
         )
 
     def has_far_more_than(self, other: VolumeCopy) -> bool:
-        """Tell whether the volume may have lost its data between this copy and the other."""
+        """Return whether this backup is so much larger than `other` that the volume may have lost its data in between."""
         return not self.empty and (other.empty or self.total_size > _SHRUNK * other.total_size)
 
     def is_of(self, volume: Volume) -> bool:
-        """Match also by the claim's name, so that a claim that was created again finds the data of its predecessor."""
+        """Return whether this is a backup of `volume`. The PVC's name also matches, so a recreated PVC finds its old data."""
         return self.volume == volume.name or self.id == volume.id
 
 
 def stand_in_for(name: str) -> Volume:
-    """Stand in for a claim or volume of which only the name is known."""
+    """Return a placeholder Volume for a PVC or volume of which only the name is known."""
     return Volume(name=name, nodes=(), claim=name, bound=True) if "/" in name else Volume(name=name, nodes=())
 
 
 def stray_folder(node: str, path: str) -> Volume:
-    """Describe data that no PersistentVolume refers to, such as what a restore has set aside."""
+    """Return a Volume for a directory that no PersistentVolume refers to, such as one that a restore has set aside."""
     return Volume(name=f"{node}:{path}", nodes=(node,), path=path, provisioned=True)
 
 
 def name_moved_folder(path: str, node: str) -> str:
-    """Return the path that a folder of that node gets on another one."""
+    """Return the path that a directory from `node` gets when it is moved to another node."""
     return f"{_shorten(_MOVED.sub('', path.rstrip('/')))}.from-{node}"
 
 
 def split_moved_folder(path: str) -> tuple[str, str]:
-    """Return the part of a folder's path that all of its moves keep, and the node that it left last, or ""."""
+    """Split a directory's path into the stem that all moves keep, and the node that it was last moved from, or ""."""
     path = path.rstrip("/")
     moved = _MOVED.search(path)
     # Neither what a restore has set aside, nor what it is unpacking, is a claim's folder.
@@ -254,7 +254,7 @@ def _shorten(path: str) -> str:
 
 
 def reclaim_policy(spec: Mapping[str, Any]) -> str:
-    """Return what becomes of a PersistentVolume's data when its claim goes."""
+    """Return a PersistentVolume's reclaim policy, which decides what happens to its data when its PVC is deleted."""
     return str(spec.get("persistentVolumeReclaimPolicy") or "Retain")
 
 
@@ -264,7 +264,7 @@ def goes_with_claim(spec: Mapping[str, Any]) -> bool:
 
 
 def read_volume(item: Mapping[str, Any], *, disposable: bool = False) -> Volume | None:
-    """Read a PersistentVolume. None if it is empty or its data is being deleted anyway, unless `disposable` ones are wanted."""
+    """Parse a PersistentVolume. Return None if it is empty or its data is being deleted anyway, unless `disposable` is set."""
     spec = item["spec"]
     claim = spec.get("claimRef") or {}
     bound = bool(claim) and item.get("status", {}).get("phase") not in ("Released", "Failed")
@@ -296,7 +296,7 @@ def locate_folder(node: str, path: str) -> dict[str, Any]:
 
 
 def relocate(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
-    """Return a PersistentVolume like this one for that folder, without which no pod starts."""
+    """Return a copy of a PersistentVolume's manifest that points to `path` on `node`. No pod starts without that directory."""
     meta = {key: deepcopy(value) for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")}
     for part, key in (("annotations", _PROVISIONER_NODE), ("labels", HOSTNAME)):
         if key in meta.get(part, {}):
@@ -312,7 +312,7 @@ def relocate(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
 
 
 def source_of(spec: Mapping[str, Any]) -> tuple[str, str]:
-    """A volume's CSI driver and its id there; empty if it has none."""
+    """Return a PersistentVolume's CSI driver and volume handle, or empty strings if it has none."""
     for kind, (driver, key) in _IN_TREE.items():
         if kind in spec:
             return driver, spec[kind][key]
@@ -326,7 +326,7 @@ def has_folder(spec: Mapping[str, Any]) -> bool:
 
 
 def is_local(spec: Mapping[str, Any]) -> bool:
-    """Whether it is a folder or device of a node, or of a CSI driver whose topology is the node, not a zone.
+    """Return whether a PersistentVolume is a node's directory or device, or has a CSI driver whose topology is the node.
 
     Such keys: `openebs.io/nodename`, `openebs.io/nodeid`, `topology.topolvm.io/node`, `kubernetes.io/hostname`.
     """
@@ -336,12 +336,12 @@ def is_local(spec: Mapping[str, Any]) -> bool:
 
 
 def fits_node(spec: Mapping[str, Any], name: str, labels: Mapping[str, str]) -> bool:
-    """Whether the volume's node affinity admits that node: all requirements of any term hold."""
+    """Return whether the volume's node affinity allows that node: all requirements of at least one term hold."""
     return admits_node(_terms(spec), name, {HOSTNAME: name, **labels, NODE_NAME: name})
 
 
 def requirements(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-    """All requirements of its node affinity, on labels and on fields."""
+    """Yield all requirements of a PersistentVolume's node affinity, on labels and on fields."""
     return (each for term in _terms(spec) for part in ("matchExpressions", "matchFields") for each in term.get(part, ()))
 
 
@@ -360,7 +360,10 @@ def unbind(claim: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def reset_command(volumes: Iterable[Volume]) -> str:
-    """Return the command that replaces lost volumes, if any need it. Without a missing folder as proof, it needs the flag."""
+    """Return the command that resets lost volumes, or "" if none needs it.
+
+    Unless a missing directory proves the loss, the command has `--allow-data-loss`.
+    """
     volumes = [volume for volume in volumes if not volume.is_stray]
     if not volumes:
         return ""

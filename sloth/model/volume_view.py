@@ -1,4 +1,4 @@
-"""One view of each volume, joined from the API, the disks of nodes, waiting copies and backups."""
+"""Determines where each volume's data is, from the API, the nodes' disks, volume backups awaiting a node, and backups."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ NEEDS_KEY = "only a computer with the private backup key can restore it, and thi
 
 @dataclass(frozen=True)
 class Disk:
-    """What a node said about paths."""
+    """A node's report of which volume directories are present, empty or missing."""
 
     present: Collection[str] = ()
     empty: Collection[str] = ()
@@ -33,7 +33,7 @@ class Disk:
 
 @dataclass(frozen=True)
 class WaitingCopy:
-    """A copy of `nodes replace --keep-volumes`. `hint` puts it back."""
+    """A volume backup from `nodes replace --keep-volumes` that awaits its restore. `hint` is the command that restores it."""
 
     copy: VolumeCopy
     hint: str
@@ -42,7 +42,7 @@ class WaitingCopy:
 
 @dataclass(frozen=True)
 class BackupCopy:
-    """An undamaged copy in a backup."""
+    """An undamaged volume backup, and the name of the backup that contains it."""
 
     backup: str
     copy: VolumeCopy
@@ -51,7 +51,7 @@ class BackupCopy:
 
 @dataclass(frozen=True, kw_only=True)
 class VolumeView:
-    """Where the data of one volume is."""
+    """The status of one volume: whether its data is present, and which backups have the data."""
 
     volume: Volume
     state: State
@@ -68,7 +68,7 @@ class VolumeView:
 
     @property
     def backup_with_missed_data(self) -> str:
-        """The newest backup with data that the claim has lost although it has a folder, unless that is accepted; else ""."""
+        """The newest backup with data that the PVC has lost although its directory exists; "" if none or if accepted."""
         if not self.volume.bound or self.volume.redundancy or self.state in ("lost", "waiting"):
             return ""
         backup = self.backup_with_files if self.state == "empty" else self.backup_of_former
@@ -76,18 +76,18 @@ class VolumeView:
 
     @property
     def accept_command(self) -> str:
-        """The command with which a person says that this loss is meant."""
+        """The command with which the user confirms that this data loss is intended."""
         note = f"{LOSS_ACCEPTED}={self.backup_with_missed_data}"
         return join(["sloth", "kube", "annotate", "persistentvolume", self.volume.name, note, "--overwrite"])
 
     @property
     def lacks_data(self) -> bool:
-        """Whether its folder is gone, or is empty although its newest copy is not."""
+        """Whether the volume's directory is gone, or is empty although its newest volume backup is not."""
         return self.state == "lost" or (self.state == "empty" and bool(self.backup) and not self.is_copy_empty)
 
     @property
     def can_be_restored(self) -> bool:
-        """Whether a backup has its data, and a folder on some node or a new volume of its driver can take it."""
+        """Whether a backup has the volume's data, and a directory on a node or a new CSI volume can receive the data."""
         if self.is_copy_empty and self.state == "empty":
             return False
         has_driver = self.volume.bound and not self.volume.path
@@ -95,13 +95,13 @@ class VolumeView:
 
     @property
     def details(self) -> str:
-        """The evidence and the backup, for people."""
+        """A text for the user with the evidence for the volume's state, and what the backups contain."""
         copy = f"{self.volume.copy_of} has other copies" if self.volume.redundancy in ("spare", "partial") else ""
         return "; ".join(filter(None, (self.evidence, copy, self.backup_details)))
 
     @property
     def backup_details(self) -> str:
-        """What the backups have of it, for people."""
+        """A text for the user that says which of the volume's data the backups contain."""
         if not self.backup:
             return ""
         if self.wal_until:
@@ -119,7 +119,7 @@ class VolumeView:
 
 @dataclass(frozen=True, kw_only=True)
 class Sources:
-    """What is known beside the API's objects. A source that was not asked stays empty."""
+    """The information about volumes from outside the Kubernetes API. A source that was not queried stays empty."""
 
     machines: Collection[str]  # nodes whose disk may exist
     disks: Mapping[str, Disk] = field(default_factory=dict)  # of the nodes that answered
@@ -129,7 +129,7 @@ class Sources:
     pool_mounts: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by node
 
     def view(self, volume: Volume) -> VolumeView:
-        """Judge a volume. One whose copy waits is never lost."""
+        """Determine the status of a volume. A volume whose backup is waiting to be restored never counts as lost."""
         has_machine = volume.on_pool_disk or any(node in self.machines for node in volume.nodes)
         waiting = next((found for found in self.waiting if found.copy.volume == volume.name), None)
         is_detached = not (has_machine or waiting) and is_on_pool_volume(volume, self.pool_mounts)
@@ -176,7 +176,7 @@ class Sources:
 
 
 def is_on_pool_volume(volume: Volume, pool_mounts: Mapping[str, Sequence[str]]) -> bool:
-    """Tell whether its folder lies on a volume of its node's pool, which outlasts the machine."""
+    """Return whether the volume's directory is on a cloud volume of its node's pool, which outlasts the machine."""
     return any(PurePosixPath(volume.path).is_relative_to(mount) for node in volume.nodes for mount in pool_mounts.get(node, ()))
 
 
@@ -187,7 +187,7 @@ def find_pool_mounts(record: Record) -> dict[str, list[str]]:
 
 
 def describe_predecessor(volume: Volume, backup: str) -> str:
-    """Say that the copy which matches a claim's name is not of its present volume."""
+    """Return the message that the volume backup under a PVC's name has the data of an earlier PVC with that name."""
     return f"{volume.title} was created again: the volume backup in {backup} has the data of the earlier PVC of that name"
 
 

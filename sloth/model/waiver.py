@@ -1,4 +1,4 @@
-"""A refusal that a flag lifts, as a question for a person."""
+"""Describes a refusal that a flag can override, so that the user can be asked instead of passing the flag."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Waiver:
-    """What the flag would accept, in full. `sloth.runtime.waivers` decides whether and how it is asked."""
+    """The full text of what an override flag would accept. `sloth.runtime.waivers` decides whether and how the user is asked."""
 
     flag: str
     text: str

@@ -1,4 +1,4 @@
-"""Helpers for messages."""
+"""Formats counts, lists of names, times and sizes for messages, and makes text safe for a terminal."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _ACTING = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\
 
 
 def pluralize(count: int, noun: str) -> str:
-    """`1 pod`, `2 pods`: a number with a noun whose plural ends in s."""
+    """Return a count with a noun whose plural ends in s: `1 pod`, `2 pods`."""
     return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
@@ -34,7 +34,7 @@ def name_some(names: Sequence[str], plural: str = "") -> str:
 
 
 def name_all(names: Sequence[str]) -> str:
-    """Name every entry, consecutive numbers as a range: `cp-1, work-1 … work-497`."""
+    """Join all names, with consecutive numbers shortened to a range: `cp-1, work-1 … work-497`."""
     return ", ".join(f"{run[0]} … {run[-1]}" if len(run) > 2 else ", ".join(run) for run in _runs(names))
 
 
@@ -58,12 +58,12 @@ def _runs(names: Sequence[str]) -> list[list[str]]:
 
 
 def format_moment(seconds: float) -> str:
-    """`2026-01-31 12:00:00 UTC`, from Unix seconds."""
+    """Format Unix seconds like `2026-01-31 12:00:00 UTC`."""
     return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds))
 
 
 def format_age(seconds: int) -> str:
-    """`3 d`, `5 h`, `12 min`, `40 s`."""
+    """Format a duration in one unit: `3 d`, `5 h`, `12 min`, `40 s`."""
     for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
         if seconds >= 2 * size:
             return f"{seconds // size} {unit}"
@@ -82,12 +82,12 @@ def format_size(size: float) -> str:
 
 
 def format_estimate(seconds: float) -> str:
-    """`about 9 minutes`, `about 40 s`."""
+    """Format an estimated duration: `about 9 minutes`, `about 40 s`."""
     return f"about {seconds / 60:.0f} minutes" if seconds >= 90 else f"about {max(seconds, 1):.0f} s"
 
 
 def describe_transfer(done: float, total: float, seconds: float, *, earlier: float = 0) -> str:
-    """`80.0 MiB of 1.0 GiB, about 9 minutes left`. All bytes of `done` but the `earlier` ones took `seconds`."""
+    """Format a transfer's progress: `80.0 MiB of 1.0 GiB, about 9 minutes left`. `done` minus `earlier` bytes took `seconds`."""
     if done >= total:
         return format_size(total)
     amount = f"{format_size(done)} of {format_size(total)}"

@@ -14,7 +14,7 @@ from sloth.model.dns_services import BY_CLASS, CLASS, SERVICES, with_defaults
 
 
 def load_provider(name: str, options: Mapping[str, Any]) -> Callable[[], Any]:
-    """Return what creates the provider. Sends nothing. Raises ConfigError, CredentialsError."""
+    """Return a factory for the octoDNS provider, without sending a request. Raises ConfigError or CredentialsError."""
     found = _load_class(name)
     _tolerate_emoji_labels()
     given = with_defaults(name, options)

@@ -1,4 +1,4 @@
-"""Publishes the API's name in a zone that has the records of others, too.
+"""Publishes the API's DNS name through octoDNS, in a zone that also has other people's records.
 
 octoDNS makes a whole zone what it is told. So it is told the zone as it is with our records replaced, which is right also for
 providers that write all of it at once, and only changes of our two names are applied.
@@ -22,20 +22,20 @@ Records = dict[str, set[str]]  # type -> values
 
 
 class OctoDns:
-    """One provider with its options. All methods raise SlothError."""
+    """Publishes DNS records through one octoDNS provider with its options. All methods raise SlothError."""
 
     def __init__(self, name: str, options: Mapping[str, Any]) -> None:
         self._name = name
         self._create = load_provider(name, options)
 
     def differs(self, wanted: NamePlan) -> bool:
-        """Whether the zone lacks something of it. Changes nothing."""
+        """Return whether the zone differs from the records in `wanted`. Changes nothing."""
         with self._explain(wanted):
             self._claim(wanted)
             return not wanted.targets or self._plan(self._create(), wanted, _entries(wanted)) is not None
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
-        """As `Publishes`. A former name goes once the new one exists."""
+        """Publish `wanted`, then delete the former name in `before`. Return whether anything changed. See `Publishes`."""
         changed = self._put(wanted) if wanted else False
         return self._delete(before) or changed if before and (not wanted or wanted.host != before.host) else changed
 
@@ -58,7 +58,7 @@ class OctoDns:
             return self._apply(known, [])
 
     def _claim(self, plan: NamePlan) -> bool:
-        """Whether the name has the cluster's mark; False if it is free. Raises MachinesError if it is another's."""
+        """Return True if the name has this cluster's TXT record, or False if free. Raises MachinesError if it is taken."""
         zone = self._read_existing(self._create(), plan)
         if child := _delegated(zone, plan):  # the service would take the records, and never serve them
             raise MachinesError(
@@ -96,7 +96,7 @@ class OctoDns:
         return True
 
     def _plan(self, provider: Any, plan: NamePlan, entries: Sequence[Entry]) -> Any:
-        """The provider's plan that gives our names exactly these records; None if they have them."""
+        """Return the octoDNS plan that gives the cluster's names exactly `entries`, or None if nothing has to change."""
         from octodns.record import Record
 
         desired = self._read_existing(provider, plan)
@@ -177,7 +177,7 @@ def _kept_settings(record: Any) -> dict[str, Any]:
 
 
 def _delegated(zone: Any, plan: NamePlan) -> str:
-    """The zone below this one that has the API's name; "" if there is none."""
+    """Return the delegated child zone that contains the API's name, or "" if there is none."""
     children = (each.fqdn.removesuffix(".").lower() for each in zone.records if each._type == "NS" and each.name)
     return next((child for child in children if f".{plan.host}".endswith(f".{child}")), "")
 

@@ -1,4 +1,4 @@
-"""Cuts a stream into parts that can be sent, and sent again, one by one."""
+"""Splits a byte stream into parts of a fixed size, which can be sent and retried one by one."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 
 def cut_parts(pieces: Iterable[bytes], size: int) -> Iterator[bytearray]:
-    """Yield parts of this size, however the pieces are cut. The last may be shorter, and none is empty."""
+    """Yield the bytes of `pieces` in parts of `size` bytes. The last part may be shorter, and no part is empty."""
     part = bytearray()
     for piece in pieces:
         rest = memoryview(piece)

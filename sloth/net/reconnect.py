@@ -1,4 +1,4 @@
-"""How long a transfer waits for a node that has stopped answering."""
+"""Retries a transfer while its node is unreachable, up to a time limit."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _PAUSE = 2.0  # seconds between two attempts
 
 @dataclass
 class Reconnect:
-    """The attempts of one request. `announce` is called after the first that fails."""
+    """Tracks the retries of one request. `announce` is called after the first failed attempt."""
 
     announce: Callable[[], None] = lambda: None
     _deadline: float | None = None
 
     def wait_or_raise(self, error: SlothError) -> None:
-        """Pause before the next attempt. Raises the error if it is no silence, or the break has lasted too long."""
+        """Pause before the next attempt. Raises `error` unless it means an unreachable node, or after the time limit."""
         if not is_silence(error):
             raise error
         if self._deadline is None:

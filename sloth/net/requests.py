@@ -1,4 +1,4 @@
-"""The one way to send a request to a web server: encrypted by default, with rules for redirects, proxies and size.
+"""Sends all of sloth's requests to web servers: encrypted by default, with rules for redirects, proxies and size.
 
 httpx2 is imported with the first request, because commands that send none also load this module.
 """
@@ -51,7 +51,7 @@ class ProtocolError(OSError):
 
 
 class InsecureUrl(ValueError):
-    """A URL is not encrypted. `source`: the URL that redirected to it with `status`, if one did."""
+    """A URL is not encrypted. After a redirect, `source` is the URL that redirected to it, and `status` the HTTP status."""
 
     def __init__(self, url: str, source: str = "", status: int = 0) -> None:
         super().__init__(f"HTTP {status} redirects to an address that is not https" if source else "its address is not https")
@@ -60,7 +60,7 @@ class InsecureUrl(ValueError):
 
 @dataclass(frozen=True, kw_only=True)
 class Rules:
-    """How a request may travel."""
+    """The options of a request: timeout, plain HTTP, redirects, TLS context and proxy."""
 
     timeout: float = 30.0  # seconds without a byte
     plain_http: bool = False  # to other machines too
@@ -73,7 +73,7 @@ class Rules:
 
 
 def is_allowed(url: str, *, plain_http: bool = False) -> bool:
-    """Whether a URL is https, or http to this machine; with `plain_http`, to any."""
+    """Return whether a URL is https, or http to this machine. With `plain_http`, http to any host is allowed."""
     try:
         parts = urlsplit(url)
     except ValueError:

@@ -35,7 +35,7 @@ class Admin:
         return f"{self.flags} --request-timeout=10s"
 
     def ask_ready(self, port: int = API_PORT, seconds: str = "2") -> str:
-        """Return a shell command that prints the answer of `/readyz` at that local port, and exits as curl does."""
+        """Return a shell command that prints the response of `/readyz` at that local port, and exits as curl does."""
         ask = ask_ready_anonymously(port, seconds)
         if not self.certificate:
             return ask

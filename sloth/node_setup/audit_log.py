@@ -1,4 +1,4 @@
-"""The API server's audit log: the same place, policy and limits in every distribution.
+"""Configures the API server's audit log, with the same path, policy and limits in every distribution.
 
 Flags: kubernetes.io, "Auditing", section "Log backend".
 """
@@ -22,7 +22,7 @@ AUDIT_FLAGS = {
 
 
 def audit_log_path(cluster: Cluster) -> str:
-    """The file that the API server writes, as it sees it; "" if there is none. The user's own flags count."""
+    """Return the audit log's path as the API server sees it, or "" if there is no log. The user's own flags are respected."""
     flags = {**(AUDIT_FLAGS if cluster.record.hardening else {}), **cluster.spec.kubernetes.args.get("apiServer", {})}
     path = flags.get("audit-log-path", "")
     return path if path.startswith("/") and flags.get("audit-policy-file") else ""

@@ -1,4 +1,4 @@
-"""Whom API servers let in besides certificates and service accounts: the same file in every distribution.
+"""Renders the API server's authentication beyond certificates and service accounts: the same file in every distribution.
 
 Fields: kubernetes.io, "Authenticating", section "Authentication configuration from a file".
 """
@@ -15,7 +15,7 @@ _EMPTY = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationCon
 
 
 def authentication_text(spec: ClusterSpec, *, anonymous: bool = True) -> str:
-    """The AuthenticationConfiguration. Raises CredentialsError if the provider's authority cannot be read.
+    """Render the AuthenticationConfiguration. Raises CredentialsError if the OIDC provider's CA cannot be read.
 
     Without `anonymous` it leaves these requests to the flag `anonymous-auth`: an API server does not start with both.
     """

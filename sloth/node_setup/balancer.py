@@ -27,7 +27,7 @@ class Front:
 
 @dataclass(frozen=True, kw_only=True)
 class HealthCheck:
-    """How the balancer asks `/readyz`."""
+    """The settings with which the load balancer checks an API server's `/readyz`."""
 
     statuses: str = "200"  # of a usable server
     certificate: str = ""  # file with a client's certificate and key; only checks use it, never forwarded connections
@@ -37,7 +37,7 @@ _ANONYMOUS = HealthCheck()
 
 
 def balancer_config(cluster: Cluster, fronts: Sequence[Front], check: HealthCheck = _ANONYMOUS) -> str:
-    """HAProxy's configuration over all control-plane nodes of the plan."""
+    """Render HAProxy's configuration, which balances over all control-plane nodes of the plan."""
     return "\n".join([HOSTING.text("api-balancer.cfg"), *(_front(cluster, front, check) for front in fronts)])
 
 
@@ -57,6 +57,9 @@ def _front(cluster: Cluster, front: Front, check: HealthCheck) -> str:
 
 
 def balancer_steps(cluster: Cluster, fronts: Sequence[Front], check: HealthCheck = _ANONYMOUS) -> list[Step]:
-    """Configuration and unit. Changes of the control plane reload it, which refuses no connection."""
+    """Return the steps that install HAProxy's configuration and unit.
+
+    A control-plane change only reloads HAProxy, which refuses no connection.
+    """
     unit = Unit(name=BALANCER_UNIT, reads=[BALANCER_CONFIG], binary="/usr/sbin/haproxy", reload=True)
     return [Put(path=BALANCER_CONFIG, content=balancer_config(cluster, fronts, check)), *unit.steps()]

@@ -15,12 +15,15 @@ _NODE_PORTS = "30000-32767"
 
 
 def token_chain(addresses: Sequence[str]) -> str:
-    """Keep pods from the addresses that give out the node's credentials. The host's own packets are not forwarded."""
+    """Render the nftables chain that blocks pods from the addresses that serve the node's cloud credentials.
+
+    The host's own packets are not forwarded, so they pass.
+    """
     return HOSTING.text("cloud-filter-tokens.nft", ADDRESSES=", ".join(addresses))
 
 
 def neighbour_chains(spec: ClusterSpec, network: str, balancers: str) -> str:
-    """Admit from a shared private network only what the cloud's firewall admits from the internet, and load balancers."""
+    """Render chains that allow from a shared private network only load balancers and what the cloud's firewall allows in."""
     admitted = [
         ("udp", str(spec.mesh.port), ANYWHERE),
         ("tcp", "22", spec.access.ssh),
@@ -33,7 +36,10 @@ def neighbour_chains(spec: ClusterSpec, network: str, balancers: str) -> str:
 
 
 def lockout_guard(spec: ClusterSpec) -> Do:
-    """Refuse a filter that admits none of the present SSH clients. Unlike a cloud's firewall, only SSH could open it again."""
+    """Return a step that fails if the filter would block all current SSH clients.
+
+    Unlike a cloud's firewall, the filter could be reopened only over SSH.
+    """
     sources = " or ".join(f"dst {cidr}" for cidr in _ipv4(spec.access.ssh))
     return Do(
         title="check that spec.access.ssh allows the bastion",
@@ -44,7 +50,7 @@ def lockout_guard(spec: ClusterSpec) -> Do:
 
 
 def filter_steps(chains: Sequence[str]) -> list[Step]:
-    """Install the filter, and the unit that loads it at boot and keeps it."""
+    """Return the steps that install the filter, and the unit that loads it at boot and keeps it loaded."""
     return [
         Put(path=SCRIPT, content=HOSTING.text("cloud-filter.sh", CHAINS="".join(chains)), mode=0o755),
         *Unit(name="sloth-cloud-filter", reads=[SCRIPT], binary="/usr/sbin/nft").steps(),
@@ -52,5 +58,5 @@ def filter_steps(chains: Sequence[str]) -> list[Step]:
 
 
 def _ipv4(sources: Iterable[str]) -> list[str]:
-    """Leave out IPv6, and `auto`, which is a public address."""
+    """Return the IPv4 CIDRs in `sources`. This omits IPv6, and `auto`, which is a public address."""
     return [cidr for cidr in sources if "." in cidr and ":" not in cidr]

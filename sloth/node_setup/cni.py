@@ -16,18 +16,21 @@ _PLUGINS = (("main", "bridge"), ("ipam", "host-local"), ("meta", "portmap"), ("m
 
 
 def cni_needs(source: str = "") -> tuple[Need, ...]:
-    """One need per plugin. `source`: folder of their Go modules below the distribution's `source/`; "" = none."""
+    """Return one Need for each CNI plugin. `source` is their Go modules' directory in the distribution's `source/`, or ""."""
     return with_cni_version([_need(kind, name, source) for kind, name in _PLUGINS], {})
 
 
 def raised_cni(*known: Components) -> Components:
-    """Return the newest of these plugins and the data's as a component; nothing if a record without one implies them."""
+    """Return the newest CNI plugin version in `known` and sloth's version data, as a component.
+
+    The result is empty for the version that a record without the component implies.
+    """
     version = _newest_version(*known)
     return {} if version == _unrecorded_version() else {_COMPONENT: version}
 
 
 def with_cni_version(needs: Sequence[Need], components: Components) -> tuple[Need, ...]:
-    """Return the needs with plugins that are no older than those of the components and the data."""
+    """Return `needs` with the CNI plugins set to the newest version in `components` and in sloth's version data."""
     version = _newest_version(components)
     built = version_data().newest_source(_COMPONENT)
 

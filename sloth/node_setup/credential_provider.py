@@ -16,13 +16,16 @@ _CONFIG = "/etc/sloth/credential-providers.yaml"
 
 
 def credential_provider_needs(spec: ClusterSpec) -> list[Need]:
-    """List the programs that the spec asks for, at all its clouds."""
+    """List the credential provider binaries that the spec asks for, at all of its clouds."""
     providers = (_find(name, spec) for name in dict.fromkeys(pool.provider for pool in spec.pools))
     return [provider.need for provider in providers if provider]
 
 
 def credential_provider_steps(node: Node, cluster: Cluster) -> list[Step]:
-    """Install program and configuration. They precede the flags: a kubelet that lacks either exits."""
+    """Return the steps that install the binary and its configuration.
+
+    They precede the flags: a kubelet that lacks either exits.
+    """
     provider = _find(node.lease.provider, cluster.spec)
     if provider is None:
         return []
@@ -39,7 +42,7 @@ def credential_provider_flags(node: Node, cluster: Cluster) -> dict[str, str]:
 
 
 def credential_provider_files(node: Node, cluster: Cluster) -> list[str]:
-    """List what the kubelet reads only at its start. It starts the program for each login."""
+    """List the files that the kubelet reads only at its start. The binary is not listed, because it is run for each login."""
     return [_CONFIG] if _find(node.lease.provider, cluster.spec) else []
 
 

@@ -1,4 +1,4 @@
-"""Lets a node's data folders be disks of their own: services wait for them, and only the mounts of pods are ever removed."""
+"""Supports separate disks for a node's data directories. Services wait for the disks, and only pods' mounts are removed."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def mount_functions() -> str:
 
 
 def node_files(folder: str) -> list[str]:
-    """List the patterns of what the node's programs create in a folder of `files/node-files.txt`."""
+    """List the patterns of the files that the node's programs create in `folder`, from `files/node-files.txt`."""
     lines = [line.split() for line in HOSTING.text("node-files.txt").replace("\\\n", " ").splitlines()]
     return next(words[1:] for words in lines if words[:1] == [folder])
 

@@ -1,4 +1,6 @@
-"""What the safe defaults and `hardening: cis` set in every distribution. Numbers are those of the CIS Kubernetes Benchmark 1.12.
+"""The settings of the safe defaults and `hardening: cis` in every distribution.
+
+Numbers refer to the CIS Kubernetes Benchmark 1.12.
 
 Admission: kubernetes.io, "Enforce Pod Security Standards by Configuring the Built-in Admission Controller", and "Admission
 Control in Kubernetes", section EventRateLimit.
@@ -69,7 +71,7 @@ def hardening_problems(spec: ClusterSpec) -> list[SlothError]:
 
 
 def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
-    """Flags of `apiServer`, `controllerManager`, `scheduler` or `etcd`: those of the level, and over them the user's."""
+    """Return the flags of `apiServer`, `controllerManager`, `scheduler` or `etcd`. The user's flags override the hardening's."""
     theirs = cluster.spec.kubernetes.args.get(part, {})
     if part == "controllerManager":
         collection = {"terminated-pod-gc-threshold": "1000"} if is_cis(cluster) else {}  # 1.3.1
@@ -97,7 +99,10 @@ def _choose_grace_period(spec: ClusterSpec) -> Mapping[str, str]:
 
 
 def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
-    """Ours and the user's. The API server does not start with a plugin that is also disabled, or that lacks its configuration."""
+    """Merge sloth's and the user's admission plugins.
+
+    The API server does not start with a plugin that is also disabled, or that lacks its configuration.
+    """
     ours = ["NodeRestriction"]  # every distribution's default, which the flag would replace
     if is_cis(cluster):
         ours += ["DenyServiceExternalIPs", *([] if _ADMISSION_FLAG in theirs else ["EventRateLimit"])]
@@ -109,7 +114,7 @@ def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
 
 
 def api_server_files(cluster: Cluster, exempt: Sequence[str] = EXEMPT_NAMESPACES) -> list[Put]:
-    """The files that these flags name. The API server reads them only when it starts."""
+    """Return the steps that write the audit policy and admission configuration. The API server reads them only at its start."""
     texts = {AUDIT_POLICY: HOSTING.text("audit-policy.yaml")} if cluster.record.hardening else {}
     texts |= {ADMISSION: _admission_text(exempt)} if is_cis(cluster) else {}
     return [Put(path=path, content=text, mode=0o600) for path, text in texts.items()]
@@ -133,15 +138,15 @@ def _admission_text(exempt: Sequence[str]) -> str:
 
 
 def hardened_kubelet(cluster: Cluster) -> dict[str, Any]:
-    """KubeletConfiguration fields: 4.2.12 to 4.2.14."""
+    """Return the KubeletConfiguration fields for CIS controls 4.2.12 to 4.2.14, or {} without `hardening: cis`."""
     return {"tlsCipherSuites": _CIPHER_SUITES, "podPidsLimit": 4096, "seccompDefault": True} if is_cis(cluster) else {}
 
 
 def hardening_paths(cluster: Cluster, *, control_plane: bool) -> list[str]:
-    """What `down` removes from an existing host besides the files that sloth writes itself."""
+    """List the paths that `down` removes from an existing host, besides the files that sloth writes itself."""
     return [AUDIT_FOLDER] if control_plane and cluster.record.hardening else []
 
 
 def private_mode(cluster: Cluster) -> int:
-    """Mode of the kubelet's unit and settings, and of the pod network's: 1.1.9, 4.1.1, 4.1.9."""
+    """Return the file mode of the kubelet's unit and settings, and of the CNI configuration (CIS 1.1.9, 4.1.1, 4.1.9)."""
     return 0o600 if cluster.record.hardening else 0o644

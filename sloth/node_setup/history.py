@@ -14,7 +14,10 @@ _UNITS = "/etc/systemd/system"
 
 
 def history_steps() -> list[Step]:
-    """The same for every distribution. Nothing else is restarted, and systemd reloads only if it has read the old units."""
+    """Return the steps that install the history timer, which are the same for every distribution.
+
+    Nothing else is restarted, and systemd reloads only if it has read the old units.
+    """
     reload = f"! systemctl is-active -q {TIMER} || systemctl daemon-reload"
     return [
         Put(path=SCRIPT, content=HOSTING.text("history.sh"), mode=0o755),
@@ -30,12 +33,15 @@ def history_steps() -> list[Step]:
 
 
 def ask_history(seconds: int, folder: str = FOLDER) -> Ask:
-    """The last so many seconds, as `sloth.analytics.history` reads them; containers only for more than a day."""
+    """Return a step that reads the last `seconds` of history for `sloth.analytics.history`.
+
+    Containers are included only for a span of more than a day.
+    """
     return Ask(title="read the history", run=HOSTING.text("read-history.sh", FOLDER=folder, SPAN=str(seconds)), timeout=30.0)
 
 
 def ask_samples(file: str, span: int, step: int, namespace: str, *, most_bytes: int) -> Ask:
-    """Ask for one file as `sloth.analytics.samples` reads it. Beyond `most_bytes`, the oldest lines are left out."""
+    """Return a step that reads one file for `sloth.analytics.samples`. Beyond `most_bytes`, the oldest lines are omitted."""
     script = HOSTING.text(
         "read-samples.sh",
         FOLDER=FOLDER,

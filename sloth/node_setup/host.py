@@ -1,4 +1,4 @@
-"""The host below Kubernetes: packages, kernel settings, swap."""
+"""Prepares the operating system for Kubernetes: packages, kernel settings and swap."""
 
 from __future__ import annotations
 
@@ -56,7 +56,10 @@ def host_packages(node: Node, tools: Mapping[str, str]) -> list[Step]:
 
 
 def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bool = False, unit: str = "kubelet") -> list[Step]:
-    """Kernel modules and settings for pods, now and before each start of `unit`; `more` settings; swap off unless allowed."""
+    """Return the steps that apply kernel modules and sysctls for pods, now and before each start of `unit`. `more` adds sysctls.
+
+    Swap is turned off unless `swap` is set.
+    """
     values = {**_SYSCTL, **(more or {})}
     now = " && ".join(f'[ "$(sysctl -n {key} 2>/dev/null)" = {value} ]' for key, value in values.items())
     lines = "".join(f"{key} = {value}\n" for key, value in values.items())

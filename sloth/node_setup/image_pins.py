@@ -10,7 +10,7 @@ from sloth.model.facts import Facts
 
 @dataclass(frozen=True)
 class NodeImage:
-    """An image that is pinned, or that sloth has released."""
+    """An image on a node that is pinned, or that sloth has unpinned."""
 
     ref: str
     digest: str
@@ -18,7 +18,7 @@ class NodeImage:
 
 
 def pins_question(ctr: str, stamp: str) -> str:
-    """Return shell text that prints those images, and the archives that sloth has put into the import folder of K3s or RKE2.
+    """Return shell text that prints the pinned images, and the archives that sloth put into K3s' or RKE2's import directory.
 
     A download leaves a note of such an archive. An upload is only listed in the `stamp` of the last preparation.
     """
@@ -34,7 +34,7 @@ def pins_question(ctr: str, stamp: str) -> str:
 
 
 def read_pins(facts: Facts) -> list[NodeImage]:
-    """Parse the images in the answer; none if containerd did not answer."""
+    """Parse the pinned images from a node's facts. The list is empty if containerd did not respond."""
     rows = ((ref, *text.partition(" ")) for ref, text in facts.below("pin.").items())
     return [NodeImage(ref, digest, tuple(labels.split(","))) for ref, digest, _, labels in rows]
 

@@ -1,4 +1,4 @@
-"""The inventory of an existing host: whose it is, what sloth changed on it, and what was there before.
+"""The inventory of an existing host: which cluster owns it, what sloth changed on it, and what was there before.
 
 A stage notes its paths before it changes them; `files/inventory.sh` keeps the notes on the host and undoes exactly these.
 """
@@ -40,7 +40,10 @@ _SYSCTL = (
 
 
 def owner(node: Node, cluster: Cluster) -> str:
-    """`CLUSTER NODE ID`. The id tells clusters of the same name apart, such as that of a colleague with another record."""
+    """Return the host's owner line, `CLUSTER NODE ID`.
+
+    The id distinguishes clusters with the same name, such as a colleague's cluster with another record.
+    """
     seed = cluster.record.mesh_seed.reveal() if cluster.record.mesh_seed else ""
     return f"{cluster.spec.name} {node.name} {hashlib.sha256(f'owner {seed}'.encode()).hexdigest()[:16]}"
 
@@ -48,7 +51,9 @@ def owner(node: Node, cluster: Cluster) -> str:
 def note_steps(
     stage: str, node: Node, cluster: Cluster, paths: Iterable[str], stop: Sequence[Do], *, digests: Mapping[str, str] = EMPTY
 ) -> list[Step]:
-    """Steps that note `paths` before a stage changes them. `stop` ends what the stage starts, if the owner uninstalls by hand.
+    """Return the steps that add `paths` to the host's inventory before a stage changes them.
+
+    `stop` ends what the stage starts, if the owner uninstalls by hand.
 
     `digests` has the SHA-256 of the files that it will write, by path. Noted beforehand, they hold wherever the stage is cut off.
     """
@@ -68,7 +73,7 @@ def note_steps(
 
 
 def note_paths(stage: str, node: Node, paths: Iterable[str], digests: Mapping[str, str] = EMPTY) -> list[Step]:
-    """For a stage after the first that starts only units: `undo` stops those by itself."""
+    """Return the step that adds `paths` to the inventory, for a later stage that starts only units, which `undo` stops itself."""
     # Folders first: what lies in a new one needs no note.
     ordered = " ".join(map(quote, sorted(set(paths), key=lambda path: (path.count("/"), path))))
     run = f"sh {SCRIPT} note {stage} {ordered}"
@@ -78,14 +83,14 @@ def note_paths(stage: str, node: Node, paths: Iterable[str], digests: Mapping[st
 
 
 def note_volumes(paths: Sequence[str]) -> list[Step]:
-    """Note folders of volumes that `undo_step` may delete."""
+    """Return the step that adds volume directories to the inventory, so that restoring the host may delete them."""
     # In the list, a line break or `*` would mean something else. Such a folder stays.
     words = " ".join(path for path in sorted(set(paths)) if quote(path) == path)
     return [Do(title="record the node's volumes", run=f"sh {SCRIPT} volumes {words}")] if words else []
 
 
 def written_digests(steps: Iterable[Step]) -> dict[str, str]:
-    """Return the SHA-256 of the files that the steps write, by path. That of a secret is left out: it would help to guess it."""
+    """Return the SHA-256 of each file that the steps write, by path. Secrets are omitted: a digest would help to guess them."""
     digests = {}
     for step in steps:
         if isinstance(step, Upload):
@@ -101,7 +106,10 @@ def written_paths(steps: Iterable[Step]) -> list[str]:
 
 
 def ask_packages(node: Node, cluster: Cluster) -> Ask:
-    """Prints the packages that `undo_step` removes unless they are in use; nothing on a host of another cluster."""
+    """Return a step that prints the packages that restoring the host removes unless they are in use.
+
+    It prints nothing on a host of another cluster.
+    """
     is_ours = f"grep -qxF {quote(owner(node, cluster))} {FOLDER}/owner"
     return Ask(
         title="list the packages that sloth installed",
@@ -111,7 +119,7 @@ def ask_packages(node: Node, cluster: Cluster) -> Ask:
 
 
 def undo_step() -> Do:
-    """Restore the host. Prints a line for each thing that stays."""
+    """Return the step that restores the host to its state before sloth. The step prints a line for each thing that stays."""
     return Do(
         title="remove what sloth installed, restore what was there",
         run=f"if [ -e {SCRIPT} ]; then sh {SCRIPT} undo; else rm -rf {FOLDER}; fi",

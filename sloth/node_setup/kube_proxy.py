@@ -1,4 +1,4 @@
-"""What `spec.network.kubeProxy` means on a node, in every distribution."""
+"""Translates `spec.network.kubeProxy` into settings and steps for a node, in every distribution."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def kube_proxy_settings(node: Node, cluster: Cluster) -> dict[str, Any]:
 
 
 def may_have_table(node: Node, cluster: Cluster) -> bool:
-    """Return whether the node may have kube-proxy's table of nftables."""
+    """Return whether the node may have kube-proxy's nftables table."""
     return cluster.spec.network.kube_proxy.enabled and not _is_iptables_chosen(node, cluster)
 
 
@@ -70,7 +70,7 @@ def find_lan_address(node: Node, cluster: Cluster) -> str:
 
 
 def remove_unused_rules(node: Node, cluster: Cluster) -> list[Step]:
-    """Return steps that delete what an earlier kube-proxy has left. A running one deletes the rules of its other mode itself."""
+    """Return the steps that delete an earlier kube-proxy's rules. A running kube-proxy deletes its other mode's rules itself."""
     kube_proxy = cluster.spec.network.kube_proxy
     if may_have_table(node, cluster):
         return []

@@ -1,4 +1,4 @@
-"""Marks: one word on a node, which the inspection reports like a stamp.
+"""Reads and writes marks: one-word files on a node, which the inspection reports like stamps.
 
 A stamp is deleted when its stage begins. A mark stays until it is replaced, so after an interrupted run it still tells that a
 field was in the spec.
@@ -13,12 +13,12 @@ _FOLDER = "/var/lib/sloth/stamps"
 
 
 def read_mark(name: str, facts: Facts) -> str:
-    """Return the word; "" without a mark."""
+    """Return the word in the node's mark `name`, or "" if the node has no such mark."""
     return facts.get(f"stamp.{name}").partition(" ")[0]
 
 
 def write_mark(name: str, word: str, *, unless: str = "") -> Do:
-    """Return the step that sets the word, or deletes the mark for ""."""
+    """Return the step that sets the mark `name` to `word`, or deletes the mark if `word` is ""."""
     path = mark_path(name)
     write = f"mkdir -p -m 0700 {_FOLDER} && echo {word} >{_FOLDER}/.{name} && mv -fT {_FOLDER}/.{name} {path}"
     is_current = f'[ "$(cat {path} 2>/dev/null)" = "{word}" ]'

@@ -67,7 +67,7 @@ def cni_path(conf_dir: str = CONF_DIR) -> str:
 
 
 def _render_pod_rules(cluster: Cluster) -> str:
-    """Render the nftables rules that admit the pod network's own traffic."""
+    """Render the nftables rules that allow the pod network's own traffic."""
     cni = cluster.spec.network.cni
     rules = ["$(print_all_but_outer)"] if cni == "none" else [f'iifname "{name}" accept' for name in _POD_INTERFACES[cni]]
     if cni in ("calico", "none"):

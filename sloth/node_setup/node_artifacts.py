@@ -1,4 +1,4 @@
-"""Which programs and images one node gets."""
+"""Selects the programs and images that one node gets."""
 
 from __future__ import annotations
 
@@ -21,5 +21,5 @@ def list_node_artifacts(node: Node, cluster: Cluster) -> tuple[Artifact, ...]:
 
 
 def with_images_everywhere(cluster: Cluster) -> Cluster:
-    """Return the cluster as if taints kept no image away. A node that was prepared for that has all that it needs."""
+    """Return the cluster with no image omitted because of taints. A node that was prepared this way has all that it needs."""
     return replace(cluster, delivery=replace(cluster.delivery, untainted_images=frozenset()))

@@ -37,7 +37,7 @@ def kubelet_settings(node: Node, cluster: Cluster, ours: Mapping[str, Any]) -> d
 
 
 def node_port_networks(cluster: Cluster) -> list[str]:
-    """Where Services' NodePorts listen: in the mesh, in clouds' private networks for their load balancers, and in the spec's.
+    """Return the networks on which NodePorts listen: the mesh, clouds' private networks for load balancers, and the spec's.
 
     Empty if kube-proxy's default does the same: with nftables that is the node's address in the mesh. In mode iptables, and with
     Cilium in its place, it would be every address.
@@ -52,7 +52,7 @@ def node_port_networks(cluster: Cluster) -> list[str]:
 
 
 def kubelet_file(settings: Mapping[str, Any]) -> str:
-    """A KubeletConfiguration with these fields."""
+    """Render a KubeletConfiguration with these fields as YAML."""
     return yaml_text({"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", **settings})
 
 
@@ -76,25 +76,25 @@ def taints(node: Node, cluster: Cluster) -> list[dict[str, str]]:
 
 
 def takes_pods(node: Node, cluster: Cluster) -> bool:
-    """Return whether the node is for ordinary pods. A control-plane node is if its pool says so, or if there are no workers."""
+    """Return whether the node runs ordinary pods. A control-plane node does if its pool says so, or if there are no workers."""
     if not node.is_control_plane or not has_workers(cluster):
         return True
     return any(pool.schedulable for pool in cluster.spec.pools if pool.name == node.lease.pool)
 
 
 def has_workers(cluster: Cluster) -> bool:
-    """Those of an autoscaled pool count: they come when a pod needs them."""
+    """Return whether the cluster has workers. An autoscaled pool counts, because its nodes are created when a pod needs them."""
     return bool(cluster.workers) or any(pool.autoscale for pool in cluster.spec.pools)
 
 
 def labels(node: Node, *, role: bool = True) -> dict[str, str]:
-    """Labels of this node. `role` false: the distribution labels its control-plane nodes itself."""
+    """Return the node's labels. With `role` false, the role label is omitted, because the distribution sets it itself."""
     mark = {ROLE_LABEL: ""} if role and node.is_control_plane else {}
     return {**node.labels, **mark, "sloth.dev/pool": node.lease.pool}
 
 
 def own_labels(node: Node) -> list[str]:
-    """`key=value` of the labels that a kubelet may set itself (NodeRestriction); the settling step sets the others."""
+    """Return, as `key=value`, the labels that a kubelet may set itself (NodeRestriction). A later step sets the others."""
     return [f"{key}={value}" for key, value in sorted(labels(node).items()) if not _reserved(key)]
 
 

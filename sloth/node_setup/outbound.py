@@ -1,4 +1,4 @@
-"""How a node reaches the outside: `spec.network.proxy` and `spec.network.certificateAuthorities`.
+"""Configures a node's outbound proxy and additional CAs: `spec.network.proxy` and `spec.network.certificateAuthorities`.
 
 Only apt, containerd, downloads and backups get the proxy, never Kubernetes. Sources: apt-transport-http(1),
 update-ca-certificates(8), and golang.org/x/net/http/httpproxy for the meaning of NO_PROXY.
@@ -43,7 +43,7 @@ _REMOVE_AUTHORITIES = Do(
 
 
 def apt_settings(spec: ClusterSpec) -> list[Step]:
-    """What must precede the first call of apt. If the spec has only one of the two fields, the other one is removed."""
+    """Return the proxy and CA steps that must precede the first call of apt. If the spec sets only one, the other is removed."""
     proxy, authorities = _apt_proxy(spec), _authorities(spec)
     if not proxy and not authorities:
         return []
@@ -51,12 +51,14 @@ def apt_settings(spec: ClusterSpec) -> list[Step]:
 
 
 def outbound_removal() -> list[Do]:
-    """Take proxy and authorities off a node."""
+    """Return the steps that remove the proxy settings and the spec's CAs from a node."""
     return [_REMOVE_PROXY, _REMOVE_AUTHORITIES]
 
 
 def runtime_settings(node: Node, spec: ClusterSpec, unit: Unit, *, prefix: str = "", forwarder: str = "") -> list[Step]:
-    """Files that containerd reads at its start. They precede `unit`, whose text has `runtime_unit_lines`.
+    """Return the steps that write the proxy and CA files that containerd reads at its start.
+
+    They must precede `unit`, whose text has the lines from `runtime_unit_lines`.
 
     `forwarder`: a URL that takes the place of the proxy's.
     """
@@ -75,13 +77,19 @@ def runtime_settings(node: Node, spec: ClusterSpec, unit: Unit, *, prefix: str =
 
 
 def runtime_unit_lines(spec: ClusterSpec) -> str:
-    """Lines for `[Service]`. The proxy is in a file, because `systemctl show` prints `Environment=` to every user."""
+    """Return the runtime unit's `[Service]` lines.
+
+    The proxy is in a file, as `systemctl show` prints `Environment=` to every user.
+    """
     lines = f"EnvironmentFile=-{_ENVIRONMENT}\n" if spec.network.proxy else ""
     return lines + authorities_comment(spec)
 
 
 def authorities_comment(spec: ClusterSpec) -> str:
-    """Return a line that changes a unit with the spec's authorities, because its program reads them only once."""
+    """Return a comment with the digest of the spec's CAs.
+
+    It changes a unit when they change, as its program reads them only once.
+    """
     authorities = spec.network.authorities_pem()
     return f"# Certificate authorities: {hashlib.sha256(authorities.encode()).hexdigest()}\n" if authorities else ""
 
@@ -112,7 +120,10 @@ def _apt_proxy(spec: ClusterSpec) -> list[Step]:
 
 
 def _apt_exceptions(entries: Sequence[str]) -> str:
-    """A program that apt asks for each server, because its settings know neither domains nor networks."""
+    """Render the script that apt asks whether a server bypasses the proxy.
+
+    apt's settings support neither domains nor networks.
+    """
     networks = [network for entry in entries if (network := _ipv4(entry))]
     names = [entry for entry in entries if "/" not in entry and not _ipv4(entry)]
     return HOSTING.text(

@@ -28,7 +28,7 @@ def listeners(ports: Iterable[int], *, own_address: str = "") -> str:
 
 
 def taken_port(node: Node, lines: Iterable[str], ports: Mapping[int, str] = CONTROL_PLANE_PORTS) -> KubernetesError | None:
-    """The error for a port used by another program, from the output of `listeners`, or None."""
+    """Return the error for the first port in use by another program, or None. `lines` have the form `port NUMBER PROGRAM PID`."""
     for line in lines:
         if line.startswith("port "):
             _, port, rest = line.split(" ", 2)

@@ -21,7 +21,7 @@ _PATIENCE = 15  # seconds; some images configure the interface when the boot is 
 
 
 def lacks_private_address(node: Node, spec: ClusterSpec, fact: Facts) -> bool:
-    """Whether a node of such a cloud has listed its addresses, and its private one is not among them."""
+    """Return whether a node, at a cloud that needs this set-up, has listed its addresses without its private address."""
     addresses = fact.below("ip.").values()
     return bool(addresses) and node.machine.private_address not in addresses and _find_link(node, spec) is not None
 

@@ -23,7 +23,7 @@ _SERVERS = {"docker.io": "registry-1.docker.io"}
 
 
 def registries_text(spec: ClusterSpec, *, shared: bool = False) -> str:
-    """registries.yaml of K3s and RKE2. It may contain passwords: write it with `file_with_logins`.
+    """Render registries.yaml for K3s and RKE2. The text may contain passwords, so write it with `file_with_logins`.
 
     `shared`: the embedded registry is on. It serves only listed registries (docs.k3s.io "Embedded Registry Mirror").
     """
@@ -35,7 +35,10 @@ def registries_text(spec: ClusterSpec, *, shared: bool = False) -> str:
 
 
 def logins_toml(spec: ClusterSpec) -> str:
-    """Tables for containerd's config.toml; hosts.toml has no place for a login. Write it with `file_with_logins`."""
+    """Render the login tables for containerd's config.toml, as hosts.toml cannot hold a login.
+
+    Write them with `file_with_logins`.
+    """
     return "".join(
         f"\n[plugins.'io.containerd.cri.v1.images'.registry.configs.{_toml(host)}.auth]\n"
         + "".join(f"  {key} = {_toml(value)}\n" for key, value in login.items())
@@ -44,14 +47,14 @@ def logins_toml(spec: ClusterSpec) -> str:
 
 
 def file_with_logins(path: str, text: str, spec: ClusterSpec, *, mode: int = 0o600) -> Put:
-    """Write a text as a secret if the spec has logins, else with `mode`."""
+    """Return the step that writes `text` to `path`: as a secret if the spec has registry logins, or else with `mode`."""
     if spec.kubernetes.logins:
         return Put(path=path, content=Secret(text, known=False), mode=0o600)
     return Put(path=path, content=text, mode=mode)
 
 
 def _logins(spec: ClusterSpec) -> dict[str, dict[str, str]]:
-    """By the host that containerd connects to: it looks logins up under that name, not under the image's."""
+    """Return the registry logins by the host that containerd connects to. It looks them up by that name, not by the image's."""
     return {
         _SERVERS.get(host, host): {"username": login.username, "password": login.password.value.reveal()}
         for host, login in sorted(spec.kubernetes.logins.items())
@@ -59,7 +62,7 @@ def _logins(spec: ClusterSpec) -> dict[str, dict[str, str]]:
 
 
 def _toml(text: str) -> str:
-    """A TOML string: like JSON's, but DEL must be escaped, too."""
+    """Quote `text` as a TOML string, which is like a JSON string except that DEL must be escaped too."""
     return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
@@ -92,5 +95,8 @@ def _addresses(urls: Sequence[str]) -> list[str]:
 
 
 def _own_path(url: str) -> str:
-    """Use an address with a path as the root of the registry's API, like K3s. containerd would add `/v2` to it."""
+    """Return the `override_path` line that makes a URL's path the root of the registry's API, as in K3s.
+
+    Otherwise containerd would add `/v2`.
+    """
     return "" if urlsplit(url).path in ("", "/v2") else "  override_path = true\n"

@@ -1,4 +1,4 @@
-"""The kubelet's defaults that let a node survive a greedy pod, a filling disk and a plain `reboot`."""
+"""The kubelet's default reserves and limits, which let a node survive a memory-hungry pod, a full disk and a `reboot`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _IMAGE_COLLECTION = {"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPerc
 
 
 def has_reserve(node: Node, cluster: Cluster) -> bool:
-    """Return whether the node gets these defaults. A container shares its memory, and is stopped without logind."""
+    """Return whether the node gets a memory reserve and graceful shutdown.
+
+    A container shares its memory, and is stopped without logind.
+    """
     return cluster.record.reserves_memory and not node.machine.profile.shared_kernel
 
 
@@ -53,7 +56,10 @@ def choose_eviction(record: Record, given: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _scale_collection(facts: Facts) -> dict[str, int]:
-    """On a large disk, keep as much space free as on one of LARGE_DISK. The kubelet takes only whole percentages."""
+    """Return image GC thresholds that keep as much space free on a large disk as on one of LARGE_DISK.
+
+    The kubelet accepts only whole percentages.
+    """
     size = facts.get("fs.imagefs").partition(" ")[0]
     share = LARGE_DISK / max(LARGE_DISK, int(size)) if size.isdecimal() else 1
     high, low = (100 - math.ceil((100 - percent) * share) for percent in _IMAGE_COLLECTION.values())
@@ -61,7 +67,7 @@ def _scale_collection(facts: Facts) -> dict[str, int]:
 
 
 def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return when the kubelet deletes unused images, unless the `given` settings decide on it, and when it evicts pods."""
+    """Return the kubelet's disk thresholds for eviction, and for deleting unused images unless `given` already sets those."""
     limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else _scale_collection(facts)
     for role in ("nodefs", "imagefs"):
         signal, size = f"{role}.available", facts.get(f"fs.{role}").partition(" ")[0]
@@ -74,13 +80,13 @@ def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]
 
 
 def choose_shutdown(given: Mapping[str, Any]) -> Mapping[str, str]:
-    """Return the periods of a shutdown, unless the `given` settings decide on it: the kubelet refuses most mixtures."""
+    """Return the graceful shutdown periods, unless `given` configures the shutdown: the kubelet refuses most mixtures."""
     is_off = (given.get("featureGates") or {}).get("GracefulNodeShutdown") is False
     return {} if is_off or any(field.startswith("shutdownGracePeriod") for field in given) else SHUTDOWN
 
 
 def advise_reserve(spec: ClusterSpec, record: Record) -> str:
-    """Say how a cluster from before these defaults gets them; "" if it has a reserve."""
+    """Return advice on how to add a memory reserve to a cluster created before these defaults, or "" if it has a reserve."""
     settings = (spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools))
     if record.reserves_memory or any("memory" in _list_reserved(each) for each in settings):
         return ""

@@ -24,7 +24,9 @@ READ_BOOT = "cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat"
 
 
 def until_reported(booted: Mapping[str, str], kubectl: str) -> list[Step]:
-    """`booted`: for each node, the time of its restart by its own clock.
+    """Return the step that waits until restarted nodes report their status.
+
+    `booted` has each node's restart time by its own clock.
 
     Never fails: a clock that was set meanwhile is no fault, and the wait for readiness reports a node that stays silent.
     """

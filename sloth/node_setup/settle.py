@@ -29,7 +29,7 @@ _KUBECTLS = 8  # side by side
 
 @dataclass(frozen=True, kw_only=True)
 class Seen:
-    """A node in Kubernetes."""
+    """The labels, taints and provider id of a node, as read from Kubernetes."""
 
     labels: Mapping[str, str]
     taints: frozenset[str]  # as `kubectl taint` writes them: `key=value:Effect`
@@ -39,7 +39,7 @@ class Seen:
 
 @dataclass(frozen=True, kw_only=True)
 class Settling:
-    """Settings that differ between distributions."""
+    """The final steps of `up`, with the settings that differ between distributions."""
 
     admin: Admin
     rollouts: tuple[str, ...]  # of kube-system, such as `deployment/coredns`: what must have come up at the end
@@ -81,7 +81,7 @@ class Settling:
         return Ask(title="read the number of DNS replicas", run=count, retry=_PATIENT)
 
     def changes(self, cluster: Cluster, seen: Mapping[str, Seen]) -> list[Step]:
-        """One kubectl command per change, for all nodes that need it."""
+        """Return the steps that update labels, taints and provider ids: one kubectl command per change, for all its nodes."""
         groups: dict[str, list[str]] = defaultdict(list)
         there = [node for node in cluster.nodes if node.name in seen and node.name not in cluster.plan.later]
         for node in there:
@@ -91,7 +91,7 @@ class Settling:
         return [*(self._change(change, names) for change, names in groups.items()), *self._identify(unknown)]
 
     def _identify(self, nodes: Sequence[Node]) -> list[Step]:
-        """Add their machines' ids to nodes that registered without. Kubernetes allows this once for each node."""
+        """Return the step that sets `providerID` on nodes that registered without one. Kubernetes allows this only once."""
         if not nodes:
             return []
         patches = [
@@ -141,7 +141,10 @@ class Settling:
         return [f"{verb} {' '.join(quote(value) for value in values)}" for verb, values in found.items() if values]
 
     def _dns(self, cluster: Cluster, replicas: str) -> list[Step]:
-        """At least two DNS replicas with two or more nodes (they spread by themselves), and one more per hundred nodes."""
+        """Return the step that scales DNS up: two replicas with two or more nodes, and one more per hundred nodes.
+
+        The replicas spread by themselves.
+        """
         wanted = min(len(cluster.nodes), 2 + len(cluster.nodes) // 100)
         if not replicas.isdigit() or int(replicas) >= wanted:
             return []
@@ -169,7 +172,10 @@ class Settling:
         )
 
     def _rolled_out(self, workload: str, cluster: Cluster) -> str:
-        """Return a shell condition. No rollout ends while pods lie on a silent node, so the pods that run are counted then."""
+        """Return a shell condition that `workload` has rolled out.
+
+        No rollout ends while pods are on an unreachable node, so then the running pods are counted.
+        """
         if not cluster.silent_members:
             return f"kubectl rollout status -n kube-system --timeout=20s {self.admin.flags} >/dev/null {workload}"
         get = f"{self._get(workload)} -n kube-system -o jsonpath="

@@ -13,7 +13,7 @@ _CURL_TIMEOUT = 28  # curl(1), exit codes
 
 
 def api_state(ask: str) -> str:
-    """Return shell text that prints `answers` if `ask` finds the API server ready, or `slow` if it listens and is silent."""
+    """Return shell text that prints `answers` if the command `ask` finds the API server ready, or `slow` on a timeout."""
     return f'said=$({ask}); [ $? != {_CURL_TIMEOUT} ] || echo slow; [ "$said" != ok ] || echo answers'
 
 
@@ -23,7 +23,7 @@ API_ANSWERS_EVENTUALLY = f'[ "$(curl -sk -m 60 {_READYZ})" = ok ]'
 
 
 def refuse_reset_if_slow(node: Node) -> Script[None]:
-    """Raise TooSlow if the node's API server listens and stays silent: it may be about to come up.
+    """Raise TooSlow if the node's API server listens but does not respond, because it may be about to become ready.
 
     One without etcd is not taken for slow: within the minute it says that it is not ready, or exits.
     """
@@ -41,7 +41,7 @@ def refuse_reset_if_slow(node: Node) -> Script[None]:
 
 
 def comes_up(node: Node, wait: Wait) -> Script[bool]:
-    """Wait for what an earlier run has started; false if it is broken, so that it may be undone. Raises TooSlow."""
+    """Wait for a start that an earlier run began. Return False if it is broken, so that it may be undone. Raises TooSlow."""
     try:
         yield wait
     except TooSlow:

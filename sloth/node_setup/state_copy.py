@@ -1,4 +1,4 @@
-"""Steps that read, lock and write the copy of the state on a control-plane node.
+"""Steps that read, lock and write the state replica on a control-plane node.
 
 The file `state` has two lines: the `Head`, and the packed record with the engine's state.
 `files.DIGEST` has the packed files of the spec, which change less often.
@@ -32,7 +32,7 @@ Action = Literal["look", "lock", "take_lease", "store_files", "store", "free_lea
 
 @dataclass(frozen=True)
 class Head:
-    """Names the copy that a node has. `run` is empty if it has none."""
+    """Identifies the version of a node's state replica. `run` is empty if the node has no replica."""
 
     run: str = ""
     saves: int = 0
@@ -44,7 +44,7 @@ class Head:
 
 @dataclass(frozen=True, kw_only=True)
 class Report:
-    """A node's answer."""
+    """A node's report on its state replica and its lock."""
 
     head: Head
     files: frozenset[str]  # digests
@@ -56,7 +56,7 @@ class Report:
 
 @dataclass(frozen=True, kw_only=True)
 class Caller:
-    """Builds the steps of one run."""
+    """Builds the steps with which one run reads, locks and writes state replicas."""
 
     computer: str
     description: str
@@ -66,11 +66,11 @@ class Caller:
     borrows: bool = False  # a reservation does not stop this run
 
     def look(self) -> Ask:
-        """Return the question, which fits into any batch."""
+        """Return the read-only step that inspects the node's state replica. It can be part of any batch."""
         return Ask(title=TITLE, run=self._render(actions="look"), check=False)
 
     def call(self, *actions: Action, data: bytes = b"", known: Collection[str] = (), name: str = "") -> Feed:
-        """Return a step outside batches, because those wait for each other on a node."""
+        """Return a step that runs `actions` on the replica. It runs outside batches, which wait for each other on a node."""
         possible = " ".join(action for action in actions if self.kubectl or not action.endswith("_lease"))
         text = self._render(actions=possible, sum=hashlib.sha256(data).hexdigest(), known=" ".join(known), name=name)
         return Feed(title=TITLE, run=text, data=data, check=False)
@@ -97,12 +97,12 @@ def name_files(digest: str) -> str:
 
 
 def read_packed(name: str) -> Feed:
-    """Return the step that prints the packed content of one of the copy's files."""
+    """Return the step that prints the packed content of one of the state replica's files."""
     return Feed(title=TITLE, run=f"tail -n 1 {quote(f'{FOLDER}/{name}')}", secret=True, check=False)
 
 
 def parse_report(result: Result) -> Report | None:
-    """Parse an answer; None if the host is no node, or the script has failed."""
+    """Parse a node's report on its state replica. Return None if the host is not a node, or if the script has failed."""
     values = dict(line.partition("=")[::2] for line in result.out.splitlines())
     if "head" not in values:
         return None

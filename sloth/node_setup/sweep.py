@@ -1,4 +1,4 @@
-"""Shell text that removes Kubernetes' leftovers from a host's kernel.
+"""Shell text that removes the bridge and the firewall rules that Kubernetes has left in a host's kernel.
 
 Kubernetes marks none of its chains. One goes only if the inventory says that the host did not have it, and if it is exactly one
 that the node's programs create. The inventory names the others at the end.

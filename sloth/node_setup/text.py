@@ -28,12 +28,12 @@ def _fill(package: str, name: str, pairs: tuple[tuple[str, str], ...]) -> str:
 
 @dataclass(frozen=True)
 class Texts:
-    """The files in the folder `files` of a package (`__package__` of the caller)."""
+    """The templates in the directory `files` of a package (`__package__` of the caller)."""
 
     package: str
 
     def text(self, name: str, **values: str) -> str:
-        """The file with every `@KEY@` replaced. Raises KeyError for a missing value or an unused one."""
+        """Render the template `name` with every `@KEY@` replaced. Raises KeyError for a missing or unused value."""
         return _fill(self.package, name, tuple(values.items()))
 
 

@@ -13,7 +13,7 @@ from sloth.node_setup.text import HOSTING, Texts
 
 @dataclass(frozen=True, kw_only=True)
 class Unit:
-    """A service: its text in `texts`, the files that it reads, and the binary whose replacement needs a restart."""
+    """A systemd service: its template in `texts`, the files that it reads, and the binary whose replacement needs a restart."""
 
     name: str
     reads: Sequence[str]  # paths; a change of any of them takes effect by restart or reload
@@ -32,7 +32,7 @@ class Unit:
 
     @property
     def loaded(self) -> str:
-        """The note of what the running service has read. Without it, the service is restarted."""
+        """The path of the checksums of the files that the running service has read. Without it, the service is restarted."""
         return f"/run/sloth/{self.name}.loaded"
 
     def steps(self, **values: str) -> list[Step]:
@@ -44,7 +44,7 @@ class Unit:
         return [Put(path=self.path, content=content, mode=self.mode), self._run()]
 
     def current(self) -> str:
-        """Shell condition: it runs with the current files and binary."""
+        """Return a shell condition that the service is running with the current files and binary."""
         return (
             f"systemctl is-active -q {self.name} && sha256sum -c --status {self.loaded} 2>/dev/null"
             f" && ! [ {self.binary} -nt {self.loaded} ]"

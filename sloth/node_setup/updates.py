@@ -23,7 +23,7 @@ def probe_updates(seconds: int) -> str:
 
 
 def list_updates() -> Script[Updates]:
-    """Read what waits, by the lists that the host has."""
+    """Read the pending updates, according to the package lists that the host already has."""
     result = yield from run_step(Ask(title="list updates", run=probe_updates(240), timeout=300.0))
     return Updates.read(Facts.parse(result.out))
 
@@ -36,7 +36,7 @@ def refresh_lists() -> Do:
 
 
 def download_updates() -> Do:
-    """Fill apt's cache."""
+    """Return the step that downloads the pending updates into apt's cache."""
     run = _with_functions("when_unlocked apt_get --download-only --with-new-pkgs upgrade")
     return Do(
         title="download updates", run=run, timeout=3600.0, downloads=True, hint="apt-get --simulate --with-new-pkgs upgrade"
@@ -44,7 +44,7 @@ def download_updates() -> Do:
 
 
 def install_updates() -> Script[Updates]:
-    """Install the updates, remove old kernels, and return what waits afterwards."""
+    """Install the updates, remove old kernels, and return the updates that are still pending."""
     install = _with_functions(HOSTING.text("update-kernels.sh") + HOSTING.text("update-install.sh", FOLDER=_FOLDER))
     start = _with_functions(HOSTING.text("update-start.sh", FOLDER=_FOLDER, UNIT=UNIT))
     show_log = "tail -n 30 /var/log/dpkg.log"

@@ -23,7 +23,7 @@ _UNIT = Unit(name=UNIT, reads=[CONFIG], binary="/usr/sbin/keepalived", reload=Tr
 
 @dataclass(frozen=True, kw_only=True)
 class Router:
-    """One node's part in VRRP."""
+    """One node's VRRP settings."""
 
     address: str  # the virtual IP
     interface: str
@@ -34,7 +34,7 @@ class Router:
 
 
 def virtual_ip_question(node: Node, cluster: Cluster) -> str:
-    """Return shell text that prints the facts of `sloth.model.virtual_ip.VirtualIpFacts`; "" for a node without a part."""
+    """Return shell text that prints the facts for `VirtualIpFacts`, or "" if the node takes no part in the virtual IP."""
     wanted = cluster.spec.kubernetes.virtual_ip
     if wanted is None or not node.is_control_plane:
         return ""
@@ -47,7 +47,7 @@ def _render_script(name: str, address: str, interface: str, **more: str) -> str:
 
 
 def install_steps(router: Router, ask_ready: str) -> list[Step]:
-    """Install and start keepalived. Other peers only reload it, which does not move the address.
+    """Return the steps that install and start keepalived. A change of peers only reloads it, which does not move the address.
 
     `ask_ready` is a shell command that prints `ok` if the node's API server is ready.
     """
@@ -84,7 +84,10 @@ def wait_for_holder(node: Node, address: str, macs: Iterable[str]) -> Wait:
 
 
 def remove_step(stamp: str) -> Do:
-    """Release the address and delete the files. The script goes last: by it, the next run finds an interrupted removal."""
+    """Return the step that releases the virtual IP and deletes its files.
+
+    The script is deleted last, so that the next run can detect an interrupted removal.
+    """
     stop = f"[ ! -e {_UNIT.path} ] || systemctl disable -q --now {UNIT}"
     return Do(
         title="remove the virtual IP",

@@ -1,4 +1,4 @@
-"""Creates the clients of obstore: their logins, time limits and retries."""
+"""Creates obstore's clients for object stores, with their credentials, time limits and retries."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def quote_error(error: Exception) -> str:
 
 
 def open_client(address: StateUrl, credentials: Mapping[str, str] | None = None) -> tuple[Bucket, Callable[[int], Bucket]]:
-    """Return a client, and a function that makes one for sending so many bytes at a time. Raises StateError, UsageError."""
+    """Return a client, and a function that creates a client for uploads of a given size. Raises StateError or UsageError."""
     try:
         from obstore.store import AzureStore, GCSStore, S3Store
     except ImportError as error:
@@ -134,7 +134,7 @@ def _is_anonymous() -> bool:
 
 
 def _session(address: StateUrl) -> Any:
-    """A session that reads the user's AWS files, which the library does not; None if not needed."""
+    """Return a boto3 session that reads the user's AWS files, which obstore does not read, or None if none is needed."""
     profile = address.params.get("profile") or os.environ.get("AWS_PROFILE")
     named = (("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), ("AWS_CONFIG_FILE", "~/.aws/config"))
     files = [os.environ.get(name) or usual for name, usual in named]

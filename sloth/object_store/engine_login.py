@@ -1,4 +1,4 @@
-"""Lets the engine open its state on S3 with the shell's login, as sloth opens the record, while the spec chooses another.
+"""Lets Pulumi open its state on S3 with the shell's login, as sloth does, even if the spec chooses another login.
 
 The engine and its plugin share one environment. A profile in the state's address wins over that environment
 (gocloud.dev, aws/aws.go; aws-sdk-go-v2, config/resolve_credentials.go).
@@ -30,7 +30,7 @@ _CHOOSING = ("AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", *_KEY.values())
 
 
 def keep_shell_login(url: str, login: Mapping[str, Secret | str]) -> tuple[str, dict[str, Secret | str]]:
-    """Return the state's address and further variables for an engine that has the cloud's `login` in its environment."""
+    """Return the state URL and extra variables that keep Pulumi's state on the shell's login, despite the cloud's `login`."""
     texts = {name: value.reveal() if isinstance(value, Secret) else value for name, value in login.items()}
     is_replaced = any(texts[name] != os.environ.get(name, "").strip() for name in _CHOOSING if name in texts)
     query = dict(parse_qsl(urlsplit(url).query))
@@ -76,7 +76,7 @@ def _exported(names: Mapping[str, str]) -> dict[str, str]:
 
 @cache
 def _write_until_exit(content: bytes) -> str:
-    """Write a file that only this user can read."""
+    """Write a temporary file that only this user can read and that is deleted at exit. Return its path."""
     with tempfile.NamedTemporaryFile(prefix="sloth-aws-", delete=False) as file:
         file.write(content)
     atexit.register(Path(file.name).unlink, missing_ok=True)

@@ -24,7 +24,7 @@ _SCOPE = "https://www.googleapis.com/auth/devstorage.read_write"
 
 
 def google_login(where: str) -> dict[str, Any]:
-    """Extra settings for the store; empty if the library finds the credentials itself. Raises StateError."""
+    """Return obstore's settings for Google credentials; empty if obstore finds the credentials itself. Raises StateError."""
     path = Path(os.environ.get(_FILE) or _USUAL).expanduser()
     kind = "" if any(os.environ.get(name) for name in _FIRST) else _kind(path)
     if kind in _READ:
@@ -57,7 +57,7 @@ def google_login(where: str) -> dict[str, Any]:
 
 
 def _kind(path: Path) -> str:
-    """Type of a credentials file; "" if it has none, so that the library reports the error."""
+    """Return the type of a credentials file, or "" if the file has none, so that obstore reports the error."""
     try:
         return str(json.loads(path.read_bytes()).get("type", ""))
     except (OSError, ValueError, AttributeError):

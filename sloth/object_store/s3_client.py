@@ -1,4 +1,4 @@
-"""Makes the S3 requests that obstore lacks with boto3, which is imported for the first of them.
+"""Uses boto3 for the S3 requests that obstore lacks. boto3 is imported at the first such request.
 
 boto3 builds, signs and parses. It gets obstore's key, so it never searches for one, and `sloth.net` sends its requests:
 boto3's own connections know neither the system's trust store nor how much of a body has left this machine.
@@ -67,7 +67,10 @@ class S3Client:
         self.url = address.locate_bucket(self._region)
 
     def call(self, operation: str, silence: float, count: Callable[[int], None] | None = None, **fields: Any) -> Any:
-        """Call a method of boto3's client once. `count` is told the bytes sent so far. Raises OSError."""
+        """Call a method of boto3's client once, with `silence` as the timeout. `count` receives the number of bytes sent so far.
+
+        Raises OSError.
+        """
         from botocore.exceptions import BotoCoreError, ClientError
         from botocore.parsers import ResponseParserError
 
@@ -100,7 +103,7 @@ class S3Client:
         return client
 
     def _prepare_signature(self, request: Any, **_: Any) -> None:
-        """Supply the endpoint, the current key, because logins expire, and the one checksum that all stores know."""
+        """Set the request's endpoint, the current key (logins expire), and MD5, the only checksum that all stores support."""
         from botocore.credentials import Credentials
 
         key = self._find_key()

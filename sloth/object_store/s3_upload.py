@@ -30,7 +30,7 @@ _log = logging.getLogger(__name__)
 
 
 class S3Upload:
-    """One upload. The URL that obstore has `signed` tells where it will look for the object."""
+    """A multipart upload. `signed`, a URL presigned by obstore, shows where obstore expects the object."""
 
     def __init__(self, client: S3Client, signed: Secret) -> None:
         self._client = client
@@ -41,7 +41,7 @@ class S3Upload:
         self._cancelled = threading.Event()
 
     def begin(self) -> bool:
-        """Start the upload; false if that needs what only obstore knows, such as a machine's role or its own settings."""
+        """Start the upload. Return False if obstore must upload instead, as with a machine's role or obstore's own settings."""
         if any(name.startswith(_LIBRARY_SETTINGS) for name in os.environ) or not self._url.startswith(f"{self._client.url}/"):
             return False
         try:

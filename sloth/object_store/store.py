@@ -1,4 +1,4 @@
-"""Objects with compare-and-swap in a bucket of S3, GCS or Azure, through obstore.
+"""Reads and writes objects with compare-and-swap in an S3, GCS or Azure bucket, through obstore.
 
 The store may complete a request and lose the answer, or the library may retry and be refused. So after every refusal the object
 is read: each content is unique (a nonce or an owner), and a writer recognises its own.
@@ -48,7 +48,7 @@ class Found:
 
 
 class Conflict(Exception):
-    """The object is not the expected one. `now` = its current content."""
+    """The object differs from the expected version. `now` is the current object."""
 
     def __init__(self, now: Found | None) -> None:
         super().__init__("the object was changed")
@@ -77,7 +77,7 @@ class ObjectStore:
         return self._address.at(path)
 
     def find_versioning(self) -> Versioning | None:
-        """Return the access to earlier versions, which sloth has only for S3."""
+        """Return a client for the bucket's object versions, or None unless the store is S3."""
         return Versioning(self._s3, self._address) if self._s3 else None
 
     @cached_property
@@ -242,12 +242,12 @@ class ObjectStore:
             upload(self._open_for(PARTS_AT_ONCE * part_size), path, pieces, part_size, count)
 
     def _open_for(self, size: int) -> Bucket:
-        """Return a client that can send so many bytes over a slow line."""
+        """Return a client whose timeout allows sending `size` bytes over a slow connection."""
         # The library counts the time in which it sends as silence, and tells nothing about its progress.
         return self._reopen(size) if self._reopen and size > _SMALL else self._bucket
 
     def presign(self, path: str, seconds: int) -> Secret | None:
-        """Sign a URL to GET the object; None if the login cannot sign. That of a temporary login ends with it."""
+        """Sign a URL to GET the object, or return None if the login cannot sign. The URL expires with a temporary login."""
         import obstore
 
         bucket: Any = self._bucket
@@ -278,7 +278,7 @@ class ObjectStore:
         return {name: size for name, (size, _) in self.survey(folder)[0].items()}
 
     def sizes_after(self, folder: str, after: str) -> dict[str, int]:
-        """Like `sizes`, for the names that sort after this one. The folder must have no folders."""
+        """Return the names and sizes of the objects that sort after `after`. The directory must have no subdirectories."""
         import obstore
 
         offset = f"{folder}/{after}" if after else None
@@ -317,7 +317,11 @@ class ObjectStore:
             return found
 
     def _settled(self, path: str, data: bytes, expected: Found | None, error: Exception) -> Found | None:
-        """The object if our write succeeded after all; None if it is unchanged. Raises Conflict if another run wrote it."""
+        """Read the object after a failed write.
+
+        Return the object if the write succeeded after all, or None if the object is unchanged. Raises Conflict if another run
+        wrote the object.
+        """
         try:
             now = self.get(path)
         except StateError:

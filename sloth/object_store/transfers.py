@@ -32,7 +32,7 @@ class SourceFailed(Exception):
 
 
 def mark_source_errors(pieces: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the pieces. Raises SourceFailed."""
+    """Yield the chunks of `pieces`, and wrap any exception of that iterator in SourceFailed."""
     try:
         yield from pieces
     except Exception as error:
@@ -40,7 +40,7 @@ def mark_source_errors(pieces: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def start_thread(work: Callable[[], T]) -> Future[T]:
-    """Run in a thread that, unlike those of an executor, does not hold up the end of the process."""
+    """Run `work` in a daemon thread, which, unlike an executor's threads, does not delay the exit of the process."""
     future: Future[T] = Future()
 
     def call() -> None:
@@ -54,12 +54,15 @@ def start_thread(work: Callable[[], T]) -> Future[T]:
 
 
 def interruptibly(work: Callable[[], T]) -> T:
-    """Run in a thread, because the library blocks the caller until an unresponsive store has timed out. Ctrl-C keeps working."""
+    """Run `work` in a thread so that Ctrl-C still works: obstore blocks its caller until an unresponsive store times out."""
     return start_thread(work).result() if threading.current_thread() is threading.main_thread() else work()
 
 
 def download(bucket: Bucket, path: str, version: str) -> Iterator[bytes]:
-    """Yield an object in pieces, and go on after a break. Raises the library's errors, and ValueError if it is replaced."""
+    """Yield an object in chunks, and resume after a broken connection.
+
+    Raises obstore's errors, and ValueError if the object is replaced meanwhile.
+    """
     import obstore
     from obstore.exceptions import GenericError
 

@@ -1,4 +1,4 @@
-"""URLs of shared state: `s3://BUCKET/PREFIX?region=…`, `gs://…`, `azblob://…`, `file:///…`.
+"""Parses the URLs of shared state: `s3://BUCKET/PREFIX?region=…`, `gs://…`, `azblob://…`, `file:///…`.
 
 The parameters are those of the engine's CLI, so that one URL works for its state too (gocloud.dev: s3blob, azureblob).
 """
@@ -56,18 +56,18 @@ class StateUrl:
         return f"{self.endpoint.rstrip('/') or f'https://s3.{region}.amazonaws.com'}/{self.bucket}"
 
     def is_s3_outside_aws(self) -> bool:
-        """Tell whether it is another maker's S3, which may lack some of AWS's abilities."""
+        """Return whether the store is another vendor's S3, which may lack some of AWS's features."""
         return self.scheme == "s3" and bool(self.endpoint) and ".amazonaws.com" not in self.endpoint
 
     def is_elsewhere(self) -> bool:
-        """Tell whether another machine is known to have the files."""
+        """Return whether the files are known to be stored on another machine."""
         if self.scheme == "file":
             return is_on_other_machine(self.folder)
         host = urlsplit(self.params.get("endpoint", "")).hostname or ""
         return host not in ("localhost", "::1") and not host.startswith("127.")
 
     def at(self, path: str) -> str:
-        """URL of something below it, for messages."""
+        """Return the URL of `path` below the prefix, for messages."""
         return f"{self.scheme}://" + "/".join(part for part in (self.bucket, self.prefix, path) if part)
 
 
@@ -97,7 +97,7 @@ def parse_url(url: str) -> StateUrl:
 
 
 def _own_store(params: dict[str, str]) -> dict[str, str]:
-    """Adjust a URL with an endpoint for record and engine: the bucket is part of the path, and there is always a region."""
+    """Add path-style addressing and a region to the parameters of a URL with a custom endpoint, for both sloth and Pulumi."""
     if "endpoint" not in params:
         return params
     if any(params.get(name, "true").lower() not in ("true", "1") for name in _PATH_STYLE):
@@ -107,7 +107,7 @@ def _own_store(params: dict[str, str]) -> dict[str, str]:
 
 
 def _region(profile: str) -> str:
-    """The region, as AWS's tools determine it. It is part of each signature, so record and engine must use the same."""
+    """Return the region as AWS's tools determine it. The region is signed, so sloth and Pulumi must use the same one."""
     if found := os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION"):
         return found
     profile = profile or os.environ.get("AWS_PROFILE", "")
@@ -118,7 +118,7 @@ def _region(profile: str) -> str:
 
 
 def engine_backend(url: str) -> tuple[str, Mapping[str, str]]:
-    """The engine's backend URL next to the records, and the environment variables that it needs.
+    """Return Pulumi's backend URL, which is next to sloth's state, and the environment variables that Pulumi needs.
 
     Credentials that it finds itself (AWS_*, GOOGLE_APPLICATION_CREDENTIALS, AZURE_*) are not repeated. Raises UsageError.
     """

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Version:
-    """As the bucket lists it."""
+    """One version of an object, as the bucket lists it."""
 
     id: str
     tag: str  # its ETag

@@ -16,15 +16,15 @@ _PAUSES = (0.2, 1.0)  # seconds before further attempts
 
 
 class StoreOutage(StateError):
-    """The store failed or did not answer, which may pass."""
+    """The store failed or did not respond. The failure may be temporary."""
 
 
 class NoVersioning(StateError):
-    """The store does not know the request."""
+    """The store does not support versioning requests."""
 
 
 class Versioning:
-    """The versions in a bucket, with the login of its store. All methods raise StateError."""
+    """A client for the object versions in a bucket, which uses the store's login. All methods raise StateError."""
 
     def __init__(self, client: S3Client, address: StateUrl) -> None:
         self._client = client

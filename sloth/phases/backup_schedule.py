@@ -198,7 +198,7 @@ def _warn_of_skip(error: SlothError) -> Say:
 
 
 def _check_mounts(cluster: Cluster) -> Generator[Order, Any, bool]:
-    """Tell whether all control-plane nodes see the directory of the backups, and warn if not."""
+    """Return whether all control-plane nodes can see the backup directory, and warn if not."""
     ask = Ask(title="check whether the backup directory is mounted", run=f"test ! -e {SEND} || sh {SEND}", check=False)
     scripts = {node.name: run_step(ask) for node in cluster.answering_control_plane}
     answers = yield Each(title=ask.title, scripts=scripts, gather=True)

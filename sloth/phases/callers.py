@@ -69,7 +69,10 @@ def allow_earlier_calls(
 def _compare(
     names: set[str], cluster: Cluster, read: Callable[[Client], Calls], find_lost: Callable[[set[str], Object], set[str]]
 ) -> Generator[Order, Any, list[Edit]]:
-    """`find_lost` chooses the namespaces that lose access from a policy's callers whose calls `read` does not show."""
+    """Compare the other entries' NetworkPolicies with the calls that `read` returns, and list the edits.
+
+    Among a policy's callers that `read` does not show, `find_lost` chooses the namespaces that lose access.
+    """
     callees = [each for each in cluster.spec.addons if each.enabled and each.is_isolated and each.name in cluster.record.addons]
     callees = [each for each in callees if names - {each.name}]
     if not callees:

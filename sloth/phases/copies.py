@@ -1,4 +1,4 @@
-"""Reads the groups of `sloth.model.copies`, waits for their copies, and deletes the PVCs that their controllers rebuild."""
+"""Reads the groups of replicated volumes, waits for their copies, and deletes the PVCs that their controllers rebuild."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _START_SECONDS = 600.0  # for which a new PVC may wait for its pod's image
 
 
 def read_groups(client: Client, claims: Iterable[Object] | None = None, away: Collection[str] = ()) -> list[Group]:
-    """Read the groups of these PVCs, or of all. Nodes that are `away` do not count as Ready. Raises ApiError."""
+    """Read the replica groups of these PVCs, or of all PVCs. Nodes in `away` do not count as Ready. Raises ApiError."""
     members: dict[tuple[str, str], list[Object]] = {}
     for claim in client.each("persistentvolumeclaims", "*", labels=COPY_OF) if claims is None else claims:
         if name := _read_labels(claim).get(COPY_OF):
@@ -93,7 +93,7 @@ def _is_ready(pod: Object, nodes: Collection[str]) -> bool:
 
 
 def with_redundancy(volume: Volume, groups: Iterable[Group]) -> Volume:
-    """Return the volume with its group's verdict, or unchanged if it is in no group."""
+    """Return the volume with the redundancy that its replica group gives it, or unchanged if it is in no group."""
     for group in groups:
         if volume.bound and volume.claim in (*group.copies, group.spool):
             return replace(volume, copy_of=group.name, redundancy=group.judge(volume.claim, volume.nodes))
@@ -101,7 +101,7 @@ def with_redundancy(volume: Volume, groups: Iterable[Group]) -> Volume:
 
 
 def _await_groups(client: Client, is_pending: Callable[[Group], bool], seconds: float, say: Say) -> list[Group]:
-    """Wait until no group is pending, and return those that still are at the timeout."""
+    """Wait until no group is pending, and return the groups that are still pending at the timeout."""
     spent, told = 0.0, ""
     while (pending := list(filter(is_pending, read_groups(client)))) and spent < seconds:
         if (text := f"waiting up to {seconds:g} s: {name_some(list(map(str, pending)))}") != told:
@@ -165,14 +165,16 @@ def list_incomplete(client: Client, _say: object = None) -> list[Group]:
 
 
 def wait_for_rebuild(names: Collection[str], seconds: float, client: Client, say: Say) -> list[Group]:
-    """Wait for those of these groups that have enough nodes for their copies. Return all incomplete groups. Raises ApiError."""
+    """Wait for the named groups that have enough nodes for their copies. Return all incomplete groups. Raises ApiError."""
     nodes = sum(is_node_ready(node) and not node["spec"].get("unschedulable") for node in client.each("nodes"))
     _await_groups(client, lambda group: group.name in names and not group.is_complete and group.wanted <= nodes, seconds, say)
     return list_incomplete(client)
 
 
 def drop_copies(volumes: Sequence[Volume], client: Client, say: Say, *, have_disks: bool = False) -> bool:
-    """Delete those of these volumes that are spare, with their PVCs and pods. Raises SlothError.
+    """Delete the spare copies among `volumes`, with their PVCs and pods. Raises SlothError.
+
+    Their disks must be gone, unless they are stale replicas and `have_disks` is set.
 
     Their disks must be gone, except for stale replicas, which `have_disks`.
     """

@@ -22,6 +22,9 @@ _IMPORT_FOLDER = "/agent/images/"  # K3s and RKE2 keep their image archives in t
 def disk_question(cluster: Cluster) -> str:
     """Return a shell script that prints the node's delivered images and, if containerd's directory exists, its free space.
 
+    `fs.nodefs` and `fs.imagefs` give the size in MiB and the mount point of the file systems that the kubelet and containerd use
+    or will use.
+
     `fs.nodefs` and `fs.imagefs` are the MiB and the mount of the file systems that the kubelet and containerd use or will use.
     """
     needs = needs_of(cluster.spec.kubernetes.distribution)

@@ -112,6 +112,8 @@ def drain_order(
 ) -> Api:
     """Build the request that drains these nodes in parallel, through `server` if possible.
 
+    `then` is the command to rerun after a failure. `work` replaces the default drain function.
+
     `then` is the command to rerun after a failure. `work` replaces the default drain function, `empty`.
     """
     others = [node for node in cluster.control_plane if node.name not in {server.name, *nodes}]

@@ -166,7 +166,7 @@ class HealthProbe:
         return found
 
     def _guard(self, kubectl: str) -> str:
-        """Skip a list if no API server runs, because kubectl would retry for most of a minute."""
+        """Wrap `kubectl` so that a list is skipped if no API server runs, because kubectl would retry for most of a minute."""
         if self.impatient:
             kubectl = f"{kubectl} get --raw /version >/dev/null 2>&1 && {kubectl}"
         if not isinstance(self.distribution, HasNodeBalancer):

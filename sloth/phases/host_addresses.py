@@ -21,7 +21,7 @@ _MOST_NAMES = 64  # the limit on DNS names that one node looks up in parallel; t
 
 
 def addresses_question(node: Node, cluster: Cluster) -> str:
-    """Build the shell script that prints the facts for `judge_addresses`, and the node's private routes."""
+    """Build the shell script that prints the facts for the address checks, and the node's private routes."""
     machine = node.machine
     names = _list_names(node, cluster)
     if not machine.existing and not names:

@@ -241,13 +241,13 @@ def _apply(entries: Sequence[Entry]) -> Script[Sequence[Entry]]:
 
 
 def _resume(rest: Sequence[Entry]) -> Script[Sequence[Entry]]:
-    """Continue `_apply` after the reboot."""
+    """Continue to apply the setup entries after a reboot."""
     yield list(rest[0].after_reboot)
     return (yield from _apply(rest[1:]))
 
 
 def _is_stamped(facts: Facts, entries: Sequence[Entry]) -> bool:
-    """Return whether the node's completion marker matches what `_stamp` would write."""
+    """Return whether the node's completion marker matches these setup entries."""
     return facts.stamped(STAMP, digest([])) if entries else not facts.get(f"stamp.{STAMP}")
 
 

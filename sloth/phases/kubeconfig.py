@@ -33,7 +33,7 @@ class Kubeconfig:
     title: str = "Kubeconfig"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Ask the provider for the API's address; read the kubeconfig if it is missing, due or has another address."""
+        """Ask the provider for the API's address. Read the kubeconfig if it is missing, expires soon or has another address."""
         server = working_server(cluster)
         if server is None:
             return cluster

@@ -32,7 +32,7 @@ ROUND_KEY_NAME = "sloth-maintain"
 
 
 class InheritedFile(NamedTuple):
-    """The secret file that an environment's nodes got from the main cluster's reference."""
+    """A secret file that an environment's nodes received through the main cluster's secret reference."""
 
     name: str
     reference: str  # the key under which the nodes look for its value from now on
@@ -49,7 +49,7 @@ class Installer(Protocol):
 
     @property
     def inherited(self) -> Mapping[str, InheritedFile]:
-        """Map a secret file to the file whose value it keeps if this computer lacks the secret."""
+        """Maps each secret file to the inherited file whose value is kept if this computer lacks the secret."""
 
     @property
     def title(self) -> str:

@@ -1,4 +1,4 @@
-"""Runs the migrations of `sloth.node_setup.migrations` on the nodes whose inspection has found a leftover."""
+"""Runs the migrations of `sloth.node_setup.migrations` on the nodes whose inspection shows that they need a migration."""
 
 from __future__ import annotations
 

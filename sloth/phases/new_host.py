@@ -87,7 +87,7 @@ def _read_script() -> str:
 
 
 def new_host_question(node: Node, cluster: Cluster) -> str:
-    """Build the shell text that prints the facts for `judge_new_host`."""
+    """Build the shell script that prints the facts for the preflight checks of a new host."""
     needs = needs_of(cluster.spec.kubernetes.distribution)
     folders = " ".join(dict.fromkeys([*_list_folders(node, needs), needs.image_folder, needs.image_folder_beside_docker]))
     modules = " ".join(_MODULES)

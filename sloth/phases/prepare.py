@@ -90,7 +90,7 @@ def preparations(
 
 
 def as_prepared(distribution: Distribution, node: Node, cluster: Cluster) -> Cluster:
-    """Mark a node as prepared after an earlier phase ran its `preparations` script, so that `Prepare` does not repeat it."""
+    """Mark a node as prepared after an earlier phase ran its preparation script, so that `Prepare` does not repeat it."""
     fact = cluster.fact(node.name)
     stamp = {f"stamp.{STAMP}": f"{digest(_steps(distribution, node, cluster))} ok"}
     facts = {**cluster.facts, node.name: replace(fact, values={**fact.values, **stamp})}

@@ -1,4 +1,4 @@
-"""Puts nodes back into service after a failure, since their pods may fit nowhere else."""
+"""Uncordons nodes after a failure, because their evicted pods may not fit on any other node."""
 
 from __future__ import annotations
 

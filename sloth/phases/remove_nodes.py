@@ -174,7 +174,7 @@ def _hold(names: Sequence[str], client: Client, _say: object) -> bool:
 
 
 def _free(names: Sequence[str], client: Client, _say: object) -> bool:
-    """Uncordon only the nodes that `_hold` cordoned."""
+    """Uncordon only the nodes that were cordoned for the removal."""
     return sum(client.uncordon(name) for name, why in _read_holders(client, names).items() if why == _WHY) > 0
 
 

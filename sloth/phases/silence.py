@@ -1,4 +1,4 @@
-"""Decides when a run can continue without its unreachable ("silent") nodes, and which changes must wait for them.
+"""Decides when a run can continue without its unreachable nodes, and which changes must wait for those nodes.
 
 See docs/decisions/0062-silent-nodes.md for the reasons.
 """

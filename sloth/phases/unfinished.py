@@ -109,7 +109,7 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
 
 
 def find_replacement(spec: ClusterSpec, record: Record) -> Unfinished | None:
-    """Return the unfinished `nodes replace --keep-volumes`, if any. A copy for a node that left the spec blocks nothing."""
+    """Return the unfinished `nodes replace --keep-volumes`, if any. A backup for a node that left the spec blocks nothing."""
     copies = [waiting for waiting in find_waiting_copies(spec, record) if waiting.has_node]
     if not copies:
         return None
@@ -125,7 +125,7 @@ def find_replacement(spec: ClusterSpec, record: Record) -> Unfinished | None:
 
 
 def find_waiting_copies(spec: ClusterSpec, record: Record) -> list[WaitingCopy]:
-    """List the copies made by `--keep-volumes`, each with the command that restores it."""
+    """List the volume backups made by `--keep-volumes`, each with the command that restores the backup."""
     copies = [kept.copy for kept in kept_volumes(record)]
     if not copies:
         return []

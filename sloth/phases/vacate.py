@@ -111,7 +111,7 @@ def find_idle_budgets(names: Collection[str], server: Node, cluster: Cluster) ->
 
 
 def find_missing_copies(server: Node, cluster: Cluster) -> Generator[Order, Any, tuple[str, ...]]:
-    """Describe each group of replicated volumes that lacks a copy. Raises SlothError."""
+    """Describe each group of replicated volumes that lacks a replica. Raises SlothError."""
     if not may_have_copies(cluster.record.addons):
         return ()
     from sloth.phases.copies import list_incomplete  # slow to import

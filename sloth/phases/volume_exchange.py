@@ -89,7 +89,7 @@ def drop_outdated_exchanges(cluster: Cluster) -> PhaseRun:
 
 
 def finish_exchanges(cluster: Cluster, kubeconfig: Secret | None = None) -> PhaseRun:
-    """Finish the exchanges that an interrupted run left in the state. Raises SlothError."""
+    """Finish the PersistentVolume replacements that an interrupted run left in the state. Raises SlothError."""
     for note in list_loss_notes(cluster.record):
         if note.successor:
             cluster = yield from carry_out_exchange(note, cluster, kubeconfig)
@@ -97,7 +97,7 @@ def finish_exchanges(cluster: Cluster, kubeconfig: Secret | None = None) -> Phas
 
 
 def carry_out_exchange(note: LossNote, cluster: Cluster, kubeconfig: Secret | None = None) -> PhaseRun:
-    """Carry out an exchange that is saved in the state. Raises SlothError."""
+    """Carry out a PersistentVolume replacement that is saved in the state. Raises SlothError."""
     order = api_order(f"exchange the volume of {note.as_volume().title}", None, cluster, partial(_exchange, note), awaits=True)
     yield replace(order, kubeconfig=kubeconfig) if kubeconfig else order
     return (yield from _close(note, cluster))
@@ -114,7 +114,7 @@ def _take_back_if_ready(note: LossNote, client: Client, say: object) -> bool:
 
 
 def take_back_exchange(note: LossNote, client: Client, _say: object) -> bool:
-    """Undo an exchange that has not deleted the old PersistentVolume yet. Return False if it is too late for that."""
+    """Undo a PersistentVolume replacement that has not deleted the old volume yet. Return False if it is too late."""
     client.maintenance.wait_for_api()
     [item] = client.look_up([(client.resource("persistentvolumes"), "", note.volume)])
     if not item or item["metadata"]["uid"] != note.old_uid or item["metadata"].get("deletionTimestamp"):

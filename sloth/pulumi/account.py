@@ -1,4 +1,4 @@
-"""Refuses credentials that belong to another account than the cluster's machines."""
+"""Refuses credentials that belong to a different cloud account than the cluster's machines."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def refuse_other_account(cloud: Cloud, spec: ClusterSpec, recorded: Sequence[str
 
 
 def refuse_empty_account(spec: ClusterSpec, inventory: Inventory, *, has_accounts: bool, has_had_state: bool) -> None:
-    """Refuse credentials that show nothing although machines are known, because not every cloud reports the account.
+    """Refuse credentials that show none of the known machines. This is needed because not every cloud reports the account.
 
     Raises CredentialsError.
     """

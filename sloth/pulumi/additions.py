@@ -1,4 +1,4 @@
-"""Finds and describes what was added at a cloud as resources of their own, which no refresh of a stack shows."""
+"""Finds and describes the separate resources that were added at a cloud outside sloth, which a stack refresh does not show."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from sloth.pulumi.events import Change, Report
 
 @dataclass
 class Added:
-    """The results of a search."""
+    """The firewall rules and other resources that were added at a cloud outside sloth."""
 
     rules: list[AddedRule] = field(default_factory=list)  # `up` deletes these
     kept: list[Addition] = field(default_factory=list)
@@ -32,24 +32,24 @@ class Added:
 
     @classmethod
     def of_entries(cls, entries: Mapping[str, Sequence[AddedEntry]]) -> Added:
-        """Begin with the result of `find_entries`."""
+        """Create a result that contains the added list entries of existing resources."""
         return cls(kept=[entry for found in entries.values() for entry in found])
 
     @property
     def drift(self) -> list[Addition]:
-        """The additions that stay although they contradict the spec."""
+        """The additions that `up` keeps although they contradict the spec."""
         return [item for item in self.kept if item.is_drift]
 
     @contextmanager
     def searching(self) -> Iterator[None]:
-        """Note a failed search, which must not keep `up` from repairing the rest."""
+        """Record a LookupError in `unread` instead of raising it, so that `up` can still repair other resources."""
         try:
             yield
         except LookupError as error:
             self.unread = self.unread or str(error)
 
     def changes(self) -> list[Change]:
-        """Return the lines of a plan."""
+        """Return the additions as changes for a plan."""
         changes = [Change(token=rule.token, name=rule.name, action="delete", causes=(ADDED,)) for rule in self.rules]
         changes += [Change(token=item.kind, name=item.name, action="keep", causes=(ADDED,)) for item in self.drift]
         if self.unread:
@@ -57,7 +57,7 @@ class Added:
         return changes
 
     def warnings(self) -> list[str]:
-        """Describe what `up` leaves."""
+        """Return a warning for each contradicting addition that `up` keeps, and for an incomplete search."""
         texts = [f"{item.kind} {item.name} was {ADDED}, and stays; remove it there unless it is needed" for item in self.drift]
         if self.unread:
             texts.append(f"cannot tell what was {ADDED}: {self.unread}")
@@ -65,7 +65,7 @@ class Added:
 
 
 def live_resources(report: Report) -> dict[str, LiveResource]:
-    """Return what a refresh has found, by logical name."""
+    """Return the resources that a refresh has found at the cloud, by logical name."""
     return {
         reading.name: LiveResource(token=reading.token, id=reading.id, properties=reading.live)
         for reading in report.readings.values()
@@ -74,14 +74,17 @@ def live_resources(report: Report) -> dict[str, LiveResource]:
 
 
 def find_entries(rules: DriftRules, resources: Mapping[str, LiveResource]) -> dict[str, list[AddedEntry]]:
-    """Find what others have added to the lists of these resources, by logical name."""
+    """Find the entries that were added outside sloth to the list properties of these resources, by logical name."""
     if rules.entries is None:
         return {}
     return {name: entries for name, resource in resources.items() if (entries := list(rules.entries(resource)))}
 
 
 def find_attached(rules: DriftRules, report: Report) -> list[Addition]:
-    """Find what others have attached. A part that is to be created is sloth's: an interrupted run may have attached it."""
+    """Find the resources that were attached outside sloth.
+
+    A resource that is about to be created counts as sloth's own, because an interrupted run may have attached it.
+    """
     if rules.attached is None:
         return []
     creations = [change for change in report.changes.values() if change.action == "create"]
@@ -90,7 +93,7 @@ def find_attached(rules: DriftRules, report: Report) -> list[Addition]:
 
 
 def find_added(rules: DriftRules, live: LiveStack, reader: CloudReader, *, has_network: bool) -> Added:
-    """Search around the resources of one stack."""
+    """Find the entries, rules and resources that were added outside sloth to the resources of one stack."""
     added = Added.of_entries(find_entries(rules, live.resources))
     for find in (rules.added_rules if has_network else None, rules.additions):
         with added.searching():
@@ -103,7 +106,10 @@ def find_added(rules: DriftRules, live: LiveStack, reader: CloudReader, *, has_n
 
 
 def find_added_records(rules: DriftRules, plan: NamePlan, reader: CloudReader) -> Added:
-    """Search a published name for other addresses. They may be older than the cluster's mark, which then proves nothing."""
+    """Find the unplanned addresses of a published DNS name.
+
+    These records may be older than the cluster's ownership mark, so the mark does not prove who owns them.
+    """
     added = Added()
     if rules.addresses:
         with added.searching():

@@ -32,7 +32,7 @@ class AddressWrite:
 
 
 def write_addresses(cloud: Cloud, engine: Engine, stop: Stop, writes: Sequence[AddressWrite]) -> None:
-    """Create or tag the addresses. Raises SlothError. The next survey shows what an interrupted call has done."""
+    """Create or tag the addresses. Raises SlothError. After an interruption, the next survey shows which were written."""
     save = cloud.address_rules().save
     if save is None:
         jobs = {"addresses": partial(_write_with_engine, cloud, engine, writes)}
@@ -48,7 +48,7 @@ def write_addresses(cloud: Cloud, engine: Engine, stop: Stop, writes: Sequence[A
 
 
 def _write_with_engine(cloud: Cloud, engine: Engine, writes: Sequence[AddressWrite]) -> None:
-    """Use a temporary stack, which is always forgotten and never destroyed."""
+    """Create or tag the addresses through a temporary Pulumi stack, which is always removed but never destroyed."""
     declare = cloud.address_rules().declare
 
     def declare_all() -> None:
@@ -67,7 +67,7 @@ def _write_with_engine(cloud: Cloud, engine: Engine, writes: Sequence[AddressWri
 
 
 def remove_from_stacks(cloud: Cloud, stacks: Iterable[EngineStack], kept: Sequence[Found]) -> bool:
-    """Make the stacks forget these addresses. Return whether a stack changed. Raises SlothError."""
+    """Remove these addresses from the Pulumi state of the stacks. Return whether a stack changed. Raises SlothError."""
     changed = False
     for stack in stacks:
         if _forget(cloud, stack.resources(), kept):

@@ -48,7 +48,7 @@ class KeptAddresses:
     _surveyed: Sequence[Found] | None = None  # the addresses of the survey that `_parts` was built from
 
     def locate(self, names: Iterable[str]) -> dict[str, str]:
-        """Map new nodes to the location that their address ties them to. Raises ConfigError if the pool excludes it."""
+        """Map each new node to the location of its kept address. Raises ConfigError if the pool excludes that location."""
         locations = {}
         for name in names:
             pool, _, ordinal = name.rpartition("-")
@@ -98,7 +98,7 @@ class KeptAddresses:
         return bool(item and item.address and item.address.is_attached and not self._is_on_node(item))
 
     def preview(self, plans: Plans, changes: Sequence[MachineChange], leaving: Collection[str]) -> list[MachineChange]:
-        """Add the changes of `keep` to those of the stacks, which may still count a kept address as their own."""
+        """Add the planned address writes to the stacks' `changes`, which may still count a kept address as a stack's own."""
         writes = list(self._list_writes(plans, leaving))
         nodes = {*(write.node for write in writes), *(item.node for item in self.inventory.addresses())}
         others = [change for change in changes if not (change.node in nodes and change.name == f"{change.node}-address")]
@@ -126,7 +126,7 @@ class KeptAddresses:
         return [item for item in self.inventory.addresses() if not self._explain_staying(item)]
 
     def add_to(self, owners: Owners) -> Owners:
-        """Add the descriptions of the addresses that `down` releases and leaves, and of those that are not kept yet."""
+        """Return `owners` with descriptions of the addresses that `down` releases or keeps, or that are not yet reserved."""
         record = self.record()
         unkept = self._list_unkept(record.placements(self.cloud.name) if record else ())
         reasons = [(item, self._explain_staying(item)) for item in self.inventory.addresses()]
@@ -188,7 +188,7 @@ class KeptAddresses:
         return next((item.address for item in self._list_parts(node) if item.address), None)
 
     def _list_unkept(self, nodes: Iterable[str]) -> list[str]:
-        """List the nodes whose pool has the option, but whose address would still be deleted with the server."""
+        """List the nodes whose pool keeps addresses, but whose address would still be deleted with the server."""
         unkept = [node for node in nodes if self._keeps(node) and self._find_ip(node) and self._find_kept(node) is None]
         # An address that sloth cannot adopt is managed by the user, and outlives the server.
         return [node for node in unkept if self._find(node) or not self.cloud.address_rules().adopts]

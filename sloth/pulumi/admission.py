@@ -1,4 +1,4 @@
-"""Lets a new address in at a stack's firewalls and allow-lists, and changes nothing else of the stack."""
+"""Allows a new address in a stack's firewalls and allow-lists, and changes nothing else in the stack."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sloth.pulumi.task import Task
 
 
 def admit_at(task: Task, cidr: str) -> bool:
-    """Let `cidr` in at a stack of machines; return whether the stack has it afterwards. Raises SlothError."""
+    """Allow `cidr` in the firewalls of a machine stack. Return whether the stack allows it afterwards. Raises SlothError."""
     comparison = compare(task)
     address = cidr.partition("/")[0]
     others = _follow_cloud(task, comparison, address)
@@ -30,7 +30,7 @@ def admit_at(task: Task, cidr: str) -> bool:
 
 
 def _follow_cloud(task: Task, comparison: Comparison, address: str) -> Adjustments:
-    """Let the state learn the firewalls that were changed without it, and return adjustments that keep those changes.
+    """Copy outside firewall changes into Pulumi's state, and return the adjustments that preserve those changes.
 
     Another computer may have made them, from a newer spec.
     """
@@ -56,7 +56,10 @@ def _follow_cloud(task: Task, comparison: Comparison, address: str) -> Adjustmen
 
 
 def _delete_twins(task: Task, comparison: Comparison, address: str) -> None:
-    """Delete the rules that this computer made before it took another's state: clouds refuse the same rule twice."""
+    """Delete the address's rules that this computer created before it took over another computer's state.
+
+    Clouds refuse duplicate rules.
+    """
     new = [change.inputs for change in _find_single_rules(comparison.report, address)]
     ports = [port for port in (22, 6443) if any(value in (port, str(port)) for inputs in new for value in inputs.values())]
     names = tuple(f"tcp {port} from {address}/" for port in ports)
@@ -64,7 +67,7 @@ def _delete_twins(task: Task, comparison: Comparison, address: str) -> None:
 
 
 def admit(stack: EngineStack, report: Report, others: Adjustments, declare: Callable[[Adjustments], Program], cidr: str) -> bool:
-    """Apply those changes of a preview that admit `cidr`; return whether the stack has it afterwards. Raises SlothError.
+    """Apply only the previewed changes that allow `cidr`. Return whether the stack allows it afterwards. Raises SlothError.
 
     `others`: what the preview keeps of other people's additions.
     """
@@ -100,7 +103,10 @@ def _gains(change: Change, report: Report, address: str) -> bool:
 
 
 def _find_single_rules(report: Report, address: str) -> list[Change]:
-    """Where each source is a resource that is named after it: the rules for the address, and those that they replace."""
+    """Return the new rules for the address and the rules that they replace, where each source is a separate resource.
+
+    Such a resource is named after its source address.
+    """
     kinds = {reading.token for reading in report.readings.values() if reading.live is not None}
     word = address.replace(":", "-")
     created = [change for change in report.changes.values() if change.action == "create" and change.token in kinds]
@@ -111,7 +117,7 @@ def _find_single_rules(report: Report, address: str) -> list[Change]:
 
 
 def _list_other_paths(declared: Mapping[str, Any], stored: Mapping[str, Any], address: str) -> Iterator[str]:
-    """Yield the paths of all properties but the lists that have the address."""
+    """Yield the paths of all properties except the lists that contain the address."""
     for key in sorted({*declared, *stored}):
         new, old = declared.get(key), stored.get(key)
         if key.startswith("__"):  # the plugin's own notes

@@ -1,4 +1,4 @@
-"""Brings an outdated state of the engine up to date with nodes that were replaced, added or removed since."""
+"""Updates an outdated Pulumi state with the nodes that were replaced, added or removed since the state was saved."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ class AdoptingMachines(CloudMachines):
     """Implements `sloth.cluster.refresh.comparison.Adopts`. No method changes anything at the cloud."""
 
     def list_unproven(self) -> Sequence[Machine]:
-        """List the servers with the cluster's id that may be copies."""
+        """List the servers that carry the cluster's ID but may be copies of the cluster's servers."""
         own_id = id_of(self.record())
         return [item.machine for item in self._inventory.owners().unproven if item.machine and item.cluster_id == own_id]
 
     def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
-        """Import the resources of these nodes in place of their former ones. Raises SlothError."""
+        """Import the current resources of these nodes into Pulumi's state, replacing the former ones. Raises SlothError."""
         for name in self._stacks():
             notes.drop(self.engine.work, name)  # a note says that the state has missed nothing
         self._inventory.reset()
@@ -41,7 +41,10 @@ class AdoptingMachines(CloudMachines):
         self._inventory.reset()
 
     def release(self, names: Collection[str]) -> None:
-        """Let the engine only forget what it has of these nodes: their removal may have spared a volume. Raises SlothError."""
+        """Remove these nodes' resources from Pulumi's state without deleting them. The nodes' removal may have kept a volume.
+
+        Raises SlothError.
+        """
         nodes = set(self._recorded())
         for stack in (EngineStack(self.engine, name) for name in self._stacks()):
             parts = [part for part in stack.resources() if node_of(name_of(part["urn"]), nodes) in names]

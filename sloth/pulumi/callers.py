@@ -20,7 +20,7 @@ _MAPPED = "{:024X}".format(*struct.unpack("=I", b"\0\0\xff\xff")) + _LOOPBACK
 
 
 def is_own_caller(peer: str, port: int) -> bool:
-    """Whether `peer`, as gRPC names it, is this user's open connection to `port`. False if that cannot be found out."""
+    """Return whether the gRPC `peer` is this user's open connection to `port`, or False if that cannot be determined."""
     match = re.fullmatch(r"ipv4:127\.0\.0\.1:(\d+)", peer)
     if not match:
         return False
@@ -41,7 +41,10 @@ def _read_rows() -> Iterator[list[str]]:
 
 
 def _is_open_in_parent(source: int, port: int) -> bool:
-    """Ask lsof, which macOS brings. Only the parent, which is the engine, is searched: all processes would take too long."""
+    """Return whether the parent process (Pulumi) has this connection open, according to lsof, which macOS includes.
+
+    Searching all processes would take too long.
+    """
     command = ["lsof", "-nPbw", "-Fn", "-a", f"-p{os.getppid()}", f"-u{os.geteuid()}", f"-iTCP:{source}"]
     path = {"PATH": "/usr/sbin:/usr/bin:/usr/local/sbin"}
     try:

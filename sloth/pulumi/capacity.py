@@ -1,4 +1,4 @@
-"""Clears away what was created for servers that a cloud refused, so that their nodes can be placed elsewhere."""
+"""Deletes the resources that were created for servers that a cloud refused, so that their nodes can be placed elsewhere."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SURVEY = threading.Lock()  # stacks fail in parallel, and their surveys share o
 
 
 def clear_refused(task: Task, report: Report, error: MachinesError, survey: Callable[[], Sequence[Found]]) -> MachinesError:
-    """Delete the remains of refused servers and return NoCapacity; return `error` if no new server was refused.
+    """Delete the leftover resources of refused servers and return NoCapacity. Return `error` if no new server was refused.
 
     `report` is that of the failed operation. Only what it created is deleted, so no data can be lost.
     """
@@ -60,7 +60,7 @@ def with_volumes(engine: Engine, placements: Mapping[str, Placement]) -> dict[st
 
 
 def lacks_capacity(engine: Engine, report: Report, name: str) -> bool:
-    """Whether the cloud has refused that resource for lack of capacity."""
+    """Return whether the cloud refused the resource `name` for lack of capacity."""
     fault = classify(report.failed.get(name, ""), engine.faults)
     return fault is not None and fault.kind == "capacity"
 
@@ -70,7 +70,7 @@ def _names_in(stack: EngineStack) -> set[str]:
 
 
 def delete_created(stack: EngineStack, urns: Collection[str]) -> None:
-    """Delete those of these resources that exist. Raises MachinesError if anything else would go with them."""
+    """Delete the given resources if they exist. Raises MachinesError if another resource depends on them."""
     resources = stack.state().get("resources") or ()
     going = {resource["urn"] for resource in resources if resource["urn"] in urns}
     if not going:

@@ -1,4 +1,4 @@
-"""Keeps what Pulumi's SDK leaves of a failed program away from later programs and from the user."""
+"""Keeps the leftovers of a failed program in Pulumi's SDK from affecting later programs or being shown to the user."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Hush:
 
 
 def ignore_log_errors(program: Callable[[], T]) -> Callable[[], T]:
-    """Let the SDK end the program when the engine is gone.
+    """Wrap `program` so that failed log calls are ignored, which lets the SDK clean up after the Pulumi CLI has exited.
 
     Its cleanup begins with a log message to the engine, and is skipped if that fails (pulumi, automation/_server.py, Run). The
     program then stays suspended until it is garbage-collected, perhaps inside the next program, which gets its errors

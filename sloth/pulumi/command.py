@@ -1,4 +1,4 @@
-"""Runs the CLI so that an interrupt does not break running operations.
+"""Runs the Pulumi CLI in such a way that Ctrl-C does not break running operations.
 
 The SDK's own runner is killed with its reader on Ctrl-C, and leaves locks and half-recorded resources. Here the CLI has its own
 session, so it does not get the terminal's signal; `interrupt` stops it: once = finish running operations, save, unlock; twice =
@@ -126,7 +126,7 @@ class Command:
 
 
 def _keep_calls_local() -> None:
-    """Exempt loopback from gRPC's proxy. The SDK's calls to the engine carry secrets in plain, and would go to `http_proxy`."""
+    """Exempt loopback from gRPC's proxy. The SDK's calls to Pulumi carry plaintext secrets and would go to `http_proxy`."""
     # gRPC reads `no_proxy` only without its own variable (grpc/grpc, doc/core/default_http_proxy_mapper.md).
     own, common = "no_grpc_proxy", "no_proxy"
     exempt = os.environ.get(own, os.environ.get(common, "")).split(",")
@@ -136,7 +136,10 @@ def _keep_calls_local() -> None:
 
 
 def build_environment(given: Mapping[str, str]) -> dict[str, str]:
-    """Add these variables to this process's. An empty one is removed: some tools take it for a profile without a name."""
+    """Return this process's environment with the `given` variables added.
+
+    A given variable that is empty is removed, because some tools mistake it for a profile without a name.
+    """
     # Plugins would send spans of their own, which nobody masks.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(("OTEL_", "TRACEPARENT", "TRACESTATE"))}
     whole = {**inherited, **given, "PULUMI_AUTOMATION_API": "true"}

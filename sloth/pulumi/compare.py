@@ -38,7 +38,7 @@ class Comparison:
     small_disks: dict[str, LiveResource] = field(default_factory=dict)  # by node: servers whose system disks must grow
 
     def as_plan(self) -> Report:
-        """Return all findings as changes; those that `up` does not undo have the action `keep`."""
+        """Return all findings as a report of changes. Drift that `up` does not undo has the action `keep`."""
         changes = {urn: change for urn, change in self.report.changes.items() if urn not in self.spared}
         for volume in self.lost_volumes:
             changes[volume.urn] = replace(volume, action="keep", causes=("deleted",))
@@ -53,7 +53,7 @@ class Comparison:
 
 @dataclass
 class _Question:
-    """A question inside a program, whose failure does not end that program."""
+    """A cloud query that runs inside a Pulumi program. A failure is recorded, and does not end the program."""
 
     ask: Callable[[], Any] | None
     answer: Any = field(default=None, repr=False)
@@ -69,7 +69,10 @@ class _Question:
 
 
 def compare(task: Task) -> Comparison:
-    """Read every resource and preview the program: one run of the engine, or two if it needs adjustments. Raises SlothError."""
+    """Read every resource from the cloud and preview the program.
+
+    This runs Pulumi once, or twice if the program needs adjustments. Raises SlothError.
+    """
     rules = task.cloud.drift_rules()
     question = _Question(rules.question)
     plain = Adjustments(question=question)
@@ -120,7 +123,7 @@ def compare(task: Task) -> Comparison:
 
 
 def _tolerate(task: Task, report: Report, policy: Policy, imported: Collection[str]) -> Tolerated:
-    """Find what is not restored, also on the servers among the `imported` URNs."""
+    """Find the differences that `up` does not restore, including those on servers whose URN is in `imported`."""
     disk = task.cloud.sizing.system_disk
     ordered = {disk.path if disk else "", *(camel(key) for key, _, _ in task.cloud.starts.values())}
     ordered.update(task.cloud.write_only.values())
@@ -137,7 +140,7 @@ def _tolerate(task: Task, report: Report, policy: Policy, imported: Collection[s
 
 
 def _search(task: Task, rules: DriftRules, live: LiveStack, question: _Question) -> tuple[Added, LiveValues]:
-    """Find what no refresh shows: added resources, and the values that the plugin does not read."""
+    """Find the added resources and the values that the plugin does not read. A refresh shows neither."""
     if question.failure:
         return Added(unread=question.failure), {}
     added = find_added(rules, live, EngineReader(task.cloud, task.stack.engine), has_network=task.shared is None)
@@ -149,7 +152,10 @@ def _search(task: Task, rules: DriftRules, live: LiveStack, question: _Question)
 
 
 def _keep_added_keys(task: Task, live: LiveStack, tolerated: Tolerated, policy: Policy) -> None:
-    """Count a sealed property as no drift if others have only added keys. The engine masks it, so the plugin must look."""
+    """Do not count a sealed property as drift if keys were only added to it outside sloth.
+
+    Pulumi masks such a property, so the cloud plugin must inspect it.
+    """
     find = task.cloud.drift_rules().added_keys
     sealed = {name: key for name, keys in tolerated.reported.items() for key in keys if key in policy.sealed}
     servers = {name: live.resources[name] for name in sealed if name in live.resources}
@@ -161,7 +167,7 @@ def _keep_added_keys(task: Task, live: LiveStack, tolerated: Tolerated, policy: 
 
 
 def _need_corrected(marks: Mapping[str, Marks], corrections: Corrections) -> dict[str, Marks]:
-    """Mark the properties that the plugin's rules correct."""
+    """Return `marks` with the properties that the plugin's rules correct marked as needed."""
     result = dict(marks)
     for name, values in corrections.items():
         before = marks.get(name, Marks())
@@ -170,7 +176,10 @@ def _need_corrected(marks: Mapping[str, Marks], corrections: Corrections) -> dic
 
 
 def warn(task: Task, comparison: Comparison, *, remember: bool = True) -> None:
-    """Report the drift that `up` cannot undo, and what it newly keeps. `remember`: the latter is not reported again."""
+    """Report the drift that `up` cannot undo, and the outside changes that `up` newly keeps.
+
+    With `remember`, the kept changes are not reported again.
+    """
     mention_kept(task.stack, task.cloud.name, comparison.adjustments.kept, comparison.added, remember=remember)
     mention_lost(task, comparison.report, comparison.adjustments.kept, remember=remember)
     texts = [
@@ -207,7 +216,7 @@ def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
 
 
 def _refuse_misread(task: Task, rules: DriftRules, report: Report) -> None:
-    """Refuse to create a second one of what the survey still lists. Raises MachinesError."""
+    """Raise MachinesError if a resource could not be read although the survey lists it, to avoid creating a duplicate."""
     listed = {(found.token, found.id) for found in task.found if found.token in rules.misread}
     for reading in report.readings.values():
         if reading.live is None and (reading.token, reading.id) in listed:
@@ -221,7 +230,7 @@ def _refuse_misread(task: Task, rules: DriftRules, report: Report) -> None:
 
 
 def _show_hidden(report: Report, hidden: LiveValues) -> None:
-    """Add the updates that the engine will see once the state has the cloud's values."""
+    """Add to `report` the updates that Pulumi will find once its state contains the cloud's `hidden` values."""
     for urn, reading in report.readings.items():
         if values := hidden.get(reading.name):
             reading.stale = True
@@ -246,7 +255,7 @@ def _volume_names(task: Task) -> set[str]:
 
 
 def _taken_volumes(task: Task, report: Report) -> set[str]:
-    """Find the data volumes that somebody has attached to another server, or stripped of the cluster's marks."""
+    """Find the data volumes that someone has attached to another server, or whose cluster tags were removed."""
     key = task.cloud.drift_rules().holder
     names = _volume_names(task) | task.gone_volumes
     ids = {reading.name: reading.id for reading in report.readings.values()} | server_ids(task.found)

@@ -1,4 +1,4 @@
-"""Runs a program under Pulumi's mocks, without engine or cloud, and returns what it declares."""
+"""Runs a program under Pulumi's mocks, without the Pulumi CLI or a cloud, and returns the resources that it declares."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _Mocks(pulumi.runtime.Mocks):
 
 
 def declared_by(program: Callable[[], None], answer: Answer) -> list[Declared]:
-    """The resources, in the order of their declaration. Raises what `program` and `answer` raise."""
+    """Return the resources that `program` declares, in order. Exceptions from `program` and `answer` are re-raised."""
     mocks = _Mocks(answer)
     seen: list[tuple[str, str, tuple[str, ...]]] = []
     loops: list[asyncio.AbstractEventLoop] = []
@@ -72,7 +72,7 @@ def declared_by(program: Callable[[], None], answer: Answer) -> list[Declared]:
 
 
 def _plain(value: Any) -> Any:
-    """The engine's protocol has no integers."""
+    """Convert a mocked input to plain values. Whole floats become integers, because Pulumi's protocol has no integers."""
     if isinstance(value, Mapping):
         return {key: _plain(each) for key, each in sorted(value.items())}
     if isinstance(value, list):

@@ -1,4 +1,4 @@
-"""Translates the engine's calls about one resource for a `DirectResource` (pulumi/pulumi, proto/pulumi/provider.proto).
+"""Translates Pulumi's gRPC calls for one resource to a `DirectResource` (pulumi/pulumi, proto/pulumi/provider.proto).
 
 Whether secrets arrive wrapped is the choice of the plugin behind the front. Inputs go back as they came, so they stay secret.
 """
@@ -70,7 +70,7 @@ def _read_values(message: struct_pb2.Struct) -> dict[str, Any]:
 
 
 def _unwrap(value: Any) -> Any:
-    """Take secrets and outputs out of their wrapping, and convert whole floats to integers."""
+    """Unwrap Pulumi's secret and output values, and convert whole floats to integers."""
     if isinstance(value, Mapping):
         if SECRET_KEY in value:
             return _unwrap(value.get("value", UNKNOWN))

@@ -1,4 +1,4 @@
-"""Saves which resources a deletion found unproven.
+"""Saves the list of resources that a deletion could not prove to belong to the cluster.
 
 A copy with the cluster's tags is known as one only beside its original, which an interrupted `down` may have deleted.
 """
@@ -16,14 +16,14 @@ from sloth.model.ownership import Key
 
 
 def save(folder: Path, cluster_id: str, keys: Set[Key]) -> None:
-    """Write the keys for the next `down` of this cluster. Raises StateError."""
+    """Save the keys of the unproven resources for the next `down` of this cluster. Raises StateError."""
     with explain_write_errors(folder):
         private(folder)
         replace_file(_path(folder, cluster_id), json.dumps(sorted(keys)).encode())
 
 
 def load(folder: Path, cluster_id: str) -> set[Key]:
-    """Read the keys that an earlier `down` of this cluster has saved. Raises StateError."""
+    """Read the keys of the unproven resources that an earlier `down` of this cluster has saved. Raises StateError."""
     path = _path(folder, cluster_id)
     with explain_read_errors(folder):
         saved = json.loads(path.read_bytes()) if exists(path) else []

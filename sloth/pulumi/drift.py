@@ -22,7 +22,7 @@ _IDENTITY = _ALL_TAGS | {"name", "label"}  # by which sloth finds its resources;
 
 @dataclass(frozen=True, kw_only=True)
 class Policy:
-    """What may be done about drift in one stack."""
+    """The rules that decide which drift may be restored in one stack."""
 
     marks: Mapping[str, Marks] = field(default_factory=dict)  # by logical name
     protected: Collection[str] = ()  # logical names of servers and data volumes
@@ -36,7 +36,7 @@ class Policy:
         return self.marks.get(name, Marks())
 
     def may_restore(self, name: str, key: str) -> bool:
-        """Whether an update of a property is known to disturb nothing. On a server, any other might restart it."""
+        """Return whether updating the property is known to be harmless. Any other update might restart a server."""
         marks = self.marks_of(name)
         is_harmless = key in {*_IDENTITY, *self.attaching, *_roots([*marks.needed, *marks.shared])}
         return name not in self.protected or (is_harmless and key not in self.sealed)
@@ -44,14 +44,14 @@ class Policy:
 
 @dataclass
 class Tolerated:
-    """Differences that stay, by logical name."""
+    """The differences between a stack and its cloud that are not restored, by logical name."""
 
     ignored: dict[str, set[str]] = field(default_factory=dict)  # paths that the program must ignore
     reported: dict[str, set[str]] = field(default_factory=dict)  # those of them that are drift: sloth's, but not restored
     kept: dict[str, list[Kept]] = field(default_factory=dict)  # what is not sloth's
 
     def covers(self, change: Change) -> bool:
-        """Whether nothing remains of a change."""
+        """Return whether all the properties that `change` affects are ignored."""
         properties = changed_properties(change)
         return bool(properties) and properties <= self.ignored.get(change.name, set())
 
@@ -61,7 +61,7 @@ class Tolerated:
 
 @dataclass
 class StateUpdate:
-    """What the state must learn before the engine can restore anything."""
+    """The cloud values that must be written to Pulumi's state before Pulumi can restore any drift."""
 
     refresh: list[str] = field(default_factory=list)  # URNs that the engine reads again
     patch: dict[str, dict[str, Any]] = field(default_factory=dict)  # URN -> single properties with the cloud's values
@@ -73,12 +73,15 @@ def changed_properties(change: Change) -> set[str]:
 
 
 def drifted_properties(change: Change, reading: Reading) -> set[str]:
-    """Return the properties that differ although the program declares what it declared before."""
+    """Return the properties that differ from the cloud although the program's declaration has not changed."""
     return {key for key in changed_properties(change) if reading.declared.get(key) == reading.stored.get(key)}
 
 
 def find_tolerated(report: Report, policy: Policy) -> Tolerated:
-    """Find what is not restored: all that is not sloth's, and whatever could restart or replace something."""
+    """Find the differences that are not restored: values that sloth does not own, and those whose restoration is unsafe.
+
+    Restoring is unsafe if it could restart or replace a resource.
+    """
     tolerated = Tolerated()
     for urn, change in report.changes.items():
         reading = report.readings.get(urn)
@@ -106,13 +109,13 @@ def find_tolerated(report: Report, policy: Policy) -> Tolerated:
 
 
 def find_imported(change: Change, reading: Reading, marks: Mapping[str, Marks]) -> list[Kept]:
-    """Find what others have set on a resource whose import has stored all of it as inputs."""
+    """Find the values that were set outside sloth on an imported resource, whose import stored all its values as inputs."""
     findings = _examine_change(change, replace(reading, stored={}), Policy(marks=marks))
     return [item for finding in findings.values() for item in finding.kept]
 
 
 def presume_drift(change: Change, reading: Reading, policy: Policy, ordered: Collection[str]) -> list[Kept]:
-    """Make the differences of an imported server look like drift, and return what its stored inputs must learn of that.
+    """Treat the differences of an imported server as drift, and return the values to correct in its stored inputs.
 
     An import stores the cloud's values as sloth's, so an owner's change looks like an edit of the spec, which may restart the
     server. Tags and the `ordered` paths remain edits.
@@ -155,7 +158,7 @@ def _list_kept(name: str, findings: Mapping[str, Finding], unsafe: Collection[st
 
 
 def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> StateUpdate:
-    """Choose how the state learns of each resource that is deleted or about to change.
+    """Choose between a refresh and a patch of Pulumi's state for each resource that is deleted or about to change.
 
     A refresh stores all that the cloud returns. That would put user-data into the state, and make what is kept look like
     something that the program once declared. Such resources get single properties instead.
@@ -180,7 +183,7 @@ def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> S
 
 
 def _choose_live_values(change: Change | None, reading: Reading, policy: Policy, tolerated: Tolerated) -> dict[str, Any]:
-    """Choose what the state learns of a resource that is not refreshed."""
+    """Choose the cloud values to write to Pulumi's state for a resource that is not refreshed."""
     live = reading.live or {}
     changed = changed_properties(change) if change else set()
     keys = {key for key in changed if policy.may_restore(reading.name, key)}
@@ -198,7 +201,10 @@ def _choose_live_values(change: Change | None, reading: Reading, policy: Policy,
 
 
 def _has_block(inputs: Any, path: Path) -> bool:
-    """The engine fails at an ignored path whose block the old inputs lack (pulumi/pulumi, properties_path.go, reset)."""
+    """Return whether `inputs` contains a block at `path`.
+
+    Pulumi fails on an ignored path whose block the old inputs lack (pulumi/pulumi, properties_path.go, reset).
+    """
     return isinstance(inputs, Mapping) and (not path or _has_block(inputs.get(path[0]), path[1:]))
 
 

@@ -1,4 +1,4 @@
-"""Translates the engine's events to sloth's, and collects the changes."""
+"""Translates Pulumi's events to sloth's events, and collects the resource changes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PENDING = re.compile(r"pending (operation|create)", re.IGNORECASE)
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """One resource that the engine changed or would change."""
+    """One resource that Pulumi changed or would change."""
 
     token: str  # `hcloud:index/server:Server`
     name: str  # logical name
@@ -34,7 +34,7 @@ class Change:
 
 @dataclass(kw_only=True)
 class Reading:
-    """One resource that the engine has read from the cloud. It may contain user-data: never store or print it whole."""
+    """One resource that Pulumi has read from the cloud. It may contain user data, so never store or print all of it."""
 
     token: str
     name: str  # logical name
@@ -51,7 +51,7 @@ UNKNOWN = "04da6b54-80e4-46f7-96ec-b56ff0331ba9"  # in inputs: what is not known
 
 @dataclass
 class Report:
-    """Results of one operation. The engine's event thread fills it; read it afterwards (or under the lock)."""
+    """The results of one Pulumi operation. The event thread fills the report, so read it afterwards or under the lock."""
 
     changes: dict[str, Change] = field(default_factory=dict)  # URN -> change; `replace` wins over its parts
     errors: list[str] = field(default_factory=list)  # texts of error diagnostics
@@ -113,7 +113,7 @@ class Report:
 
 
 def contains_secret(value: Any) -> bool:
-    """Whether a value of an event has a masked part."""
+    """Return whether a value from a Pulumi event contains a masked secret."""
     return SECRET_KEY in json.dumps(value)
 
 
@@ -122,12 +122,12 @@ def _action(op: str) -> str:
 
 
 def name_of(urn: str) -> str:
-    """Logical name at the end of a URN (`urn:pulumi:STACK::PROJECT::TYPE::NAME`)."""
+    """Return the logical name at the end of a URN (`urn:pulumi:STACK::PROJECT::TYPE::NAME`)."""
     return urn.rpartition("::")[2]
 
 
 def plain(text: str) -> str:
-    """Remove the engine's colour markup (`<{%reset%}>`)."""
+    """Remove Pulumi's colour markup (`<{%reset%}>`)."""
     return re.sub(r"<\{%[^%]*%\}>", "", text).strip()
 
 

@@ -12,7 +12,7 @@ from sloth.pulumi.workspace import Engine
 
 
 def check_existing_network(cloud: Cloud, spec: ClusterSpec, engine: Engine, service: Managed | None = None) -> None:
-    """Refuse a spec that does not fit the network that it names. Raises ConfigError."""
+    """Raise ConfigError if the spec does not fit the existing network that it names."""
     if not cloud.options(spec).get("existing"):
         return
     problems = ask(engine, lambda: cloud.network_problems(spec))

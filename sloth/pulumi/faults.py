@@ -1,4 +1,4 @@
-"""Translates the engine's failures to SlothErrors. Its SDK guesses exceptions from texts, and they never leave this package."""
+"""Translates Pulumi's failures to SlothErrors. The SDK's exceptions are guessed from texts, and never leave this package."""
 
 from __future__ import annotations
 
@@ -71,14 +71,14 @@ _ERRORS: dict[str, tuple[type[SlothError], str, str]] = {
 
 
 class Fault(NamedTuple):
-    """Meaning of an error text."""
+    """The kind of failure that an error text describes, and the hint for the user."""
 
     kind: str
     hint: str
 
 
 def classify(text: str, own: Sequence[tuple[str, str, str]]) -> Fault | None:
-    r"""Return the first matching pattern, the cloud's own before the common ones; None if none matches.
+    r"""Return the fault of the first pattern that matches `text`, or None. The cloud's `own` patterns are tried first.
 
     `\1` in a hint is the pattern's first group.
     """
@@ -89,7 +89,7 @@ def classify(text: str, own: Sequence[tuple[str, str, str]]) -> Fault | None:
 
 
 def translate(cloud: str, verb: str, texts: Sequence[str], output: str, own: Sequence[tuple[str, str, str]] = ()) -> SlothError:
-    """Convert everything that an operation reported to one error. `texts`: its error diagnostics, `output`: the CLI's output."""
+    """Convert a failed operation's error diagnostics (`texts`) and the CLI's `output` to one SlothError."""
     said = [text for text in dict.fromkeys(texts) if text and not text.startswith("update failed")]
     evidence = "\n".join(said or _last(output))
     fault = classify(evidence, own) or classify(output, own)
@@ -102,7 +102,10 @@ def translate(cloud: str, verb: str, texts: Sequence[str], output: str, own: Seq
 
 
 def says_absent(output: str, ident: str) -> bool:
-    """Whether an import failed because this very resource does not exist. Some plugins fail before the engine can say so."""
+    """Return whether an import failed because the resource `ident` does not exist.
+
+    Some plugins fail before Pulumi can report that.
+    """
     name = re.escape(ident)
     return bool(re.search(rf"resource '{name}' does not exist|/{name}: 404\b|\({name}\): .*instance not found", output))
 

@@ -1,4 +1,4 @@
-"""Puts sloth's front between the engine and a plugin that cannot manage some kinds of resources.
+"""Puts sloth's proxy (the "front") between Pulumi and a cloud plugin that cannot manage some kinds of resources.
 
 The engine prefers a plugin in PATH to its own (pulumi/pulumi, sdk/go/common/workspace/plugins.go). There it finds a script that
 starts `front_server`. See docs/decisions/0079-vultr-servers.md.
@@ -24,7 +24,7 @@ _SCRIPT = f'#!/bin/sh\nexec "${_PYTHON}" -P -m sloth.pulumi.front_server "$@"\n'
 
 
 def prepare_front(cloud: Cloud, home: Path, attached: str | None = None) -> dict[str, str]:
-    """Write the front's script if the cloud needs one, and return the engine's variables for it. Raises StateError.
+    """Write the proxy's launch script if the cloud needs a proxy, and return Pulumi's variables for it. Raises StateError.
 
     `attached` replaces the environment's PULUMI_DEBUG_PROVIDERS.
     """

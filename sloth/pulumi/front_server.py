@@ -1,4 +1,4 @@
-"""The front as a process: the engine starts it in place of a cloud's plugin, and it starts that plugin.
+"""The plugin proxy process. Pulumi starts the proxy instead of a cloud's plugin, and the proxy starts that plugin.
 
 Calls about direct resources are answered here. All others are passed on byte for byte. The engine dials only ports, so
 each call is checked for its user.
@@ -39,7 +39,7 @@ _OPTIONS = (
 
 
 class Router:
-    """Answers the engine's calls. It is a `grpc.GenericRpcHandler`."""
+    """A `grpc.GenericRpcHandler` that handles Pulumi's calls for direct resources, and forwards the others to the plugin."""
 
     def __init__(self, plugin: grpc.Channel, direct: Mapping[str, DirectResource], port: int) -> None:
         self._port = port
@@ -47,7 +47,7 @@ class Router:
         self._direct = direct
 
     def service(self, details: Any) -> Any:
-        """Return the handler of a method; None if plugins have no such method."""
+        """Return the handler for a gRPC method, or None if Pulumi plugins have no such method."""
         if not details.method.startswith("/pulumirpc."):
             return None
         return grpc.unary_unary_rpc_method_handler(partial(self._answer, details.method))
@@ -76,7 +76,7 @@ class Router:
 
 
 def main() -> None:
-    """Serve until the engine or the plugin ends."""
+    """Serve until Pulumi or the plugin exits."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # so the engine ends its plugins
     engine = os.getppid()
     cloud = registry.provider(os.environ[CLOUD])
@@ -99,7 +99,7 @@ def main() -> None:
 
 
 def _start_plugin() -> tuple[int, subprocess.Popen[bytes] | None]:
-    """Start the plugin with the engine's arguments, unless one is attached, and return its port."""
+    """Start the plugin with Pulumi's arguments, unless a plugin is already attached. Return its port and process."""
     for entry in os.environ.get(ATTACHED, "").split(","):
         if entry.startswith(f"{BEHIND}:"):
             return int(entry.partition(":")[2]), None
@@ -117,7 +117,7 @@ def _start_plugin() -> tuple[int, subprocess.Popen[bytes] | None]:
 
 
 def _pass_on(output: IO[bytes]) -> None:
-    """Copy the plugin's further output to stderr, because the engine takes the first line of stdout for the front's port."""
+    """Copy the plugin's further output to stderr, because Pulumi reads the first line of stdout as the proxy's port."""
     for line in output:
         os.write(2, line)
 

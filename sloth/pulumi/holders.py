@@ -1,4 +1,4 @@
-"""Handles the engine's lock on a stack: wait for a live run, remove a dead one's lock, report others.
+"""Handles Pulumi's lock on a stack: waits for a live run, removes the lock of a dead run, and reports any other lock.
 
 The engine's locks on plain storage never expire and name their creator (pulumi/pulumi, pkg/backend/diy/lock.go). A killed run of
 sloth leaves its engine to finish, so the lock often disappears within seconds.
@@ -27,16 +27,16 @@ _LINE = re.compile(r"created by (?P<user>\S+?)@(?P<host>\S+) \(pid (?P<pid>\d+)\
 
 
 class Holders:
-    """Lock handling of one operation."""
+    """Handles the stack locks that one Pulumi operation runs into."""
 
     def __init__(self, cloud: str, emit: Emit, patience: float = PATIENCE, sweep: Callable[[], Sequence[str]] = tuple) -> None:
-        """`sweep` removes the locks of dead engines and returns their owners."""
+        """Set up the lock handling. `sweep` removes the locks of dead Pulumi processes and returns their owners."""
         self._cloud, self._emit, self._sweep = cloud, emit, sweep
         self._deadline = time.monotonic() + patience
         self._reported = False
 
     def gone(self, text: str) -> bool:
-        """Whether all owners in the engine's message are dead, so that their locks can be removed.
+        """Return whether all lock holders in Pulumi's message `text` are dead, so that their locks can be removed.
 
         Waits briefly for a live one on this machine and returns False (try again). Raises StateError if it runs too long, or on
         another machine.
@@ -62,7 +62,7 @@ class Holders:
         self._emit(Event(kind="note", title=f"{self._cloud}: took over the lock of a dead run ({who})"))
 
     def forget(self, text: str) -> None:
-        """Delete the locks in the engine's message. Raises StateError if they are not files of this machine."""
+        """Delete the lock files named in Pulumi's message `text`. Raises StateError if they are not local files."""
         urls = _URL.findall(text)
         files = [Path(unquote(urlsplit(url).path)) for url in urls if url.startswith("file://")]
         if not files or len(files) < len(urls):
@@ -81,7 +81,7 @@ class Holders:
 
 
 def lives(pid: int) -> bool:
-    """Whether an engine has that pid; after a reboot, it often belongs to another program."""
+    """Return whether a Pulumi process has this PID. After a reboot, the PID often belongs to another program."""
     if not process_start(pid):
         return False
     try:

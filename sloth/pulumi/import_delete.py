@@ -1,4 +1,4 @@
-"""Deletes resources that no stack has: the engine deletes only what is in a state, so they are imported first."""
+"""Deletes resources that are in no stack. They are imported first, because Pulumi deletes only resources in its state."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def import_and_destroy(
     take_over: Callable[[ImportIds], object],
     destroy: Callable[[], object],
 ) -> None:
-    """Import and destroy each batch in a stack that serves only this. The caller has proven them ours. Raises SlothError."""
+    """Import each batch into a scratch stack and destroy it. The caller must have proven ownership. Raises SlothError."""
     stack.remove(force=True)  # what an interrupted run has imported needs new proof
     for batch in batches:
         take_over(batch)

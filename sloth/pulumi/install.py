@@ -1,4 +1,4 @@
-"""Installs the Pulumi engine, with the same store, mirrors and checksums as other artifacts (`sloth.artifacts`)."""
+"""Installs the Pulumi CLI and plugins, with the same store, mirrors and checksums as other artifacts (`sloth.artifacts`)."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ LOCK = "sloth.lock"  # in the data directory: what this machine pins, whichever 
 
 
 def engine_home() -> Path:
-    """PULUMI_HOME of all clusters: plugins are large and can be shared."""
+    """Return the PULUMI_HOME that all clusters share, because plugins are large."""
     return cache_dir() / "engine" / "home"
 
 
 def install_tool(emit: Emit = quiet, *, authorities: str = "") -> Path:
-    """Install the pinned command line from a mirror, its release, or its Go module. Raises MachinesError."""
+    """Install the pinned Pulumi CLI from a mirror, its release, or its Go module. Raises MachinesError."""
     try:
         return install_program(tool.need(), tool.pinned(cache_dir()), emit, sources=tool.SOURCE, authorities=authorities)
     except MachinesError as error:
@@ -36,7 +36,7 @@ def install_tool(emit: Emit = quiet, *, authorities: str = "") -> Path:
 
 
 def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = (), authorities: str = "") -> Path:
-    """Install the plugin that the SDK requires as pinned in these locks (default: this machine's), then pin it in all of them.
+    """Install the SDK's plugin as pinned in the lock files `locks` (default: this machine's), and pin it in all of them.
 
     Raises MachinesError, ConfigError, StateError.
     """

@@ -1,4 +1,4 @@
-"""Gathers what `sloth.model.ownership` decides on: the survey, the engine's state, and what lists still show after a deletion."""
+"""Gathers the evidence for `sloth.model.ownership`: the survey, Pulumi's state, and deleted resources that are still listed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sloth.pulumi.unlisted import describe_stored, find_moved, find_unlisted
 
 @dataclass(kw_only=True)
 class Inventory:
-    """The resources with one cluster's name at one cloud. Methods that ask the engine raise SlothError."""
+    """The resources that carry one cluster's name at one cloud. Methods that run Pulumi raise SlothError."""
 
     cloud: Cloud
     survey: Callable[[], Sequence[Found]]
@@ -50,13 +50,13 @@ class Inventory:
     _obstacles: list[Found] | None = None
 
     def reset(self) -> None:
-        """Ask again next time, because something has changed."""
+        """Discard the cached survey and Pulumi state, because something has changed."""
         self._listed = None
         self._state = None
         self._checked = set()
 
     def owners(self) -> Owners:
-        """Sort the survey. The state is read only if ids leave a doubt."""
+        """Classify the surveyed resources by owner. Pulumi's state is read only if the cluster IDs leave a doubt."""
         evidence = self._evidence()
         owners = sort_owners(self._list(), evidence)
         untagged = any(not (item.cluster_id or item.parent) for item in owners.ours)
@@ -72,7 +72,7 @@ class Inventory:
         return self.owners() if self._drop_deleted(suspects) else owners
 
     def verified(self) -> Owners:
-        """Sort the survey for a deletion: the cloud is asked for each resource that the state does not have."""
+        """Classify the resources by owner for a deletion, checking at the cloud each one that Pulumi's state lacks."""
         created = self.created()
         listed = {key_of(item) for item in self._list()}
         detached = [item for key, item in self._attached.items() if key not in listed and key not in self._checked]
@@ -93,24 +93,27 @@ class Inventory:
         return replace(owners, obstacles=tuple(self._find_obstacles(owners)))
 
     def addresses(self) -> Sequence[Found]:
-        """Return the kept addresses with the cluster's name. `sloth.pulumi.addresses` decides who owns them."""
+        """Return the kept addresses that carry the cluster's name. `KeptAddresses` decides who owns them."""
         self._list()
         return self._addresses
 
     def save_doubts(self) -> None:
-        """Save what is unproven, for a deletion that continues this one."""
+        """Save the resources whose ownership is unproven, for a later deletion that continues this one."""
         cluster_id = id_of(self._record())
         if cluster_id and self._doubted:
             doubts.save(self.stacks()[0].engine.work, cluster_id, self._doubted)
 
     def disks(self) -> list[Found]:
-        """Return the nodes' disks, also those that only the state has."""
+        """Return the nodes' disks, including the disks that appear only in Pulumi's state."""
         return [
             item for item in self._mark_moved([*self.owners().ours, *self._unlisted()]) if item.kind == "volume" and item.node
         ]
 
     def list_unmarked(self) -> list[Found]:
-        """List what the state has and the survey does not show as ours or as its node's. It has lost tags, or is deleted."""
+        """List the resources in Pulumi's state that the survey does not assign to the cluster or to their node.
+
+        Such a resource has lost its tags or was deleted.
+        """
         resources = self._resources()
         owners = self.owners()
         if not owners.trusts_state:
@@ -125,11 +128,11 @@ class Inventory:
         return [replace(item, protection=listed.get(key_of(item), item).protection) for item in going]
 
     def created(self) -> frozenset[Key]:
-        """Return the resources in the engine's state."""
+        """Return the keys of the resources in Pulumi's state."""
         return frozenset(map(_key_in_state, self._resources()))
 
     def list_originals(self, *, has_changed: bool) -> Originals | None:
-        """List the state's resources for the record; None if it has them already, or if the state is lost."""
+        """List the resources in Pulumi's state for the record. Return None if the record has them, or the state is lost."""
         record = self._record()
         recorded = read_originals(record, self.cloud.name)
         if not has_changed and recorded.nodes.issuperset(record.placements(self.cloud.name)):
@@ -138,11 +141,11 @@ class Inventory:
         return Originals.of(servers, self.created()) if servers else None
 
     def known_servers(self) -> list[str]:
-        """Return the names of the servers in the engine's state."""
+        """Return the names of the servers in Pulumi's state."""
         return [name_of(resource["urn"]) for resource in self._resources() if resource["type"] in self.cloud.sealed]
 
     def list_untracked_servers(self, *, has_had_state: bool) -> list[str]:
-        """Return the record's nodes that had a server, if the state lacks them because it was lost, not emptied by `down`."""
+        """Return the recorded nodes that had a server, if Pulumi's state was lost rather than emptied by `down`."""
         if has_had_state and not any(map(is_only_imported, self._resources())):
             return []
         record = self._record()
@@ -151,7 +154,10 @@ class Inventory:
         return [node for node in nodes if not record.node(node).leaving]
 
     def _find_obstacles(self, owners: Owners) -> list[Found]:
-        """List what others have in the network. The cloud is asked once, so that what was announced to stay does stay."""
+        """List the foreign resources in the cluster's network.
+
+        The cloud is queried only once, so that the resources that were announced as staying do stay.
+        """
         if not (self.finds_obstacles and any(map(may_serve_others, owners.ours))):
             return []
         if self._obstacles is None:
@@ -170,7 +176,7 @@ class Inventory:
         return self._listed
 
     def _mark_moved(self, items: Sequence[Found]) -> list[Found]:
-        """Mark the volumes that somebody has attached to another server as theirs. They are read once in a run."""
+        """Mark the volumes that someone has attached to another server as foreign. The volumes are read once per run."""
         created = self.created()
         own = created | set(map(key_of, self.owners().ours))
         disks = [item for item in items if item.kind == "volume" and key_of(item) in own]
@@ -182,13 +188,13 @@ class Inventory:
         return [replace(item, cluster_id=FOREIGN_ID, external=True) if key_of(item) in moved else item for item in items]
 
     def _unlisted(self) -> Iterator[Found]:
-        """Yield the servers and volumes that a deletion of the stacks would take along unseen."""
+        """Yield the servers and volumes that the survey does not list, but that deleting the stacks would delete."""
         listed = {key_of(item) for item in self._list()}
         missing = [resource for resource in self._resources() if _key_in_state(resource) not in listed]
         return find_unlisted(missing, self._record(), self.cloud.name, EngineReader(self.cloud, self.stacks()[0].engine))
 
     def _resolve(self, item: Found) -> Iterator[Found]:
-        """Split an ambiguous name into the resource that the state has, and an entry for the others."""
+        """Split an ambiguous name into the resource in Pulumi's state, and one foreign entry for its namesakes."""
         if not item.ambiguous:
             yield item
             return
@@ -234,7 +240,10 @@ class Inventory:
         )
 
     def _has_founded(self, record: Record) -> bool:
-        """Whether the names were free for this record. Before ids nobody checked that, so it takes a login or the state."""
+        """Return whether the resource names were free when this cluster was created.
+
+        That was not checked before clusters had IDs, so an older cluster needs a node login or Pulumi's state as proof.
+        """
         if not (id_of(record) and predates_id(record)) or self._entered(record):
             return True
         if self._founded is None:
@@ -244,7 +253,10 @@ class Inventory:
         return self._founded
 
     def _has_left_network(self, originals: Originals) -> bool:
-        """Whether shared resources have outlived the cluster's last node here. An id that is only a name takes the state."""
+        """Return whether shared resources have outlived the cluster's last node at this cloud.
+
+        A resource whose ID is only a name counts only if Pulumi's state has it.
+        """
         left = [item for item in self._list() if may_serve_others(item) and originals.has(item) and not item.reusable]
         return any(item.name not in item.id or key_of(item) in self.created() for item in left)
 
@@ -253,7 +265,7 @@ class Inventory:
         return [node for node in record.placements(self.cloud.name) if record.node(node).host_keys]
 
     def _settled_by_notes(self) -> frozenset[str]:
-        """Return the nodes of stacks whose last operation ended well, and "" if the first stack is among them."""
+        """Return the nodes of the stacks whose last operation succeeded, plus "" if the first stack is one of those."""
         settled: set[str] = set()
         for stack in self.stacks() if self.known_servers() else ():
             if note := notes.read(stack.engine.work, stack.name):
@@ -261,14 +273,17 @@ class Inventory:
         return frozenset(settled)
 
     def _settled_by_record(self) -> frozenset[str]:
-        """Return the nodes that were complete once, and "" with them. Unlike notes, this is shared and outlasts a failure."""
+        """Return the nodes that the record shows as once complete, plus "" if there are any.
+
+        Unlike the success markers, the record is shared and outlasts a failure.
+        """
         record = self._record()
         state_is_lost = not self.known_servers() and any(item.kind == "server" for item in self._list())
         complete = [node for node in self._entered(record) if not record.node(node).leaving]
         return frozenset(["", *complete] if complete and not state_is_lost else ())
 
     def _drop_deleted(self, suspects: Iterable[Found]) -> bool:
-        """Take those that no longer exist out of the survey; return whether there were any."""
+        """Remove the `suspects` that no longer exist from the survey, and return whether any were removed."""
         unchecked = {key_of(item): item for item in suspects if item.token and key_of(item) not in self._checked}
         if not unchecked:
             return False
@@ -292,5 +307,5 @@ def _key_in_state(resource: dict[str, Any]) -> Key:
 
 
 def import_ids(items: Iterable[Found]) -> dict[tuple[str, str], str]:
-    """Map (token, unique name) to id, for an import. Ids such as ARNs may contain what a name must not."""
+    """Map (token, unique name) to the cloud ID, for an import. IDs such as ARNs may contain characters that names must not."""
     return {(item.token, f"{item.name.replace(':', '-')}-{number}"): item.id for number, item in enumerate(items)}

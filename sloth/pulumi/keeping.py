@@ -1,4 +1,4 @@
-"""Carries what others have set through an `up`: into the program, and out of the state's inputs again.
+"""Preserves values set outside sloth during an `up`: adds them to the program, then removes them from the stored inputs.
 
 The engine stores all that it is given or has read as inputs, which must say only what sloth has declared. Until they are
 cleaned, each such resource has a receipt in the state, so that a killed run loses nothing, on whichever machine the next starts.
@@ -26,7 +26,7 @@ _RECEIPT = "slothKept"
 
 
 def declare_kept(props: Mapping[str, Any], kept: Sequence[Kept]) -> dict[str, Any]:
-    """Add the values and entries of others to the properties that a plugin has declared."""
+    """Add the values and list entries that were set outside sloth to the properties that a plugin has declared."""
     result = dict(props)
     for item in kept:
         if not item.is_ignored:
@@ -55,7 +55,7 @@ def _add(value: Any, path: Path, item: Kept) -> Any:
 
 
 def write_receipt(kept: Sequence[Kept]) -> str:
-    """Encode what `disown` needs, as the name of a property that no resource has."""
+    """Encode the kept values as a receipt: a property name that no resource has, from which the inputs can be cleaned."""
     rows = [[item.path, item.own, item.entries] for item in kept if not contains_secret(item.own)]
     return _RECEIPT + base64.b32encode(json.dumps(rows).encode()).decode().replace("=", "_")
 
@@ -67,7 +67,7 @@ def _read_receipts(resource: Mapping[str, Any]) -> list[Kept]:
 
 
 def correct_stored(stack: EngineStack, report: Report, marks: Mapping[str, Marks]) -> set[str]:
-    """Take out of a report's stored inputs what an import or a killed run has left there of others. Raises SlothError.
+    """Remove the external values that an import or a killed run left in the report's stored inputs. Raises SlothError.
 
     Returns the URNs of resources whose stored inputs are still those of an import, if anything looks edited.
     """
@@ -86,13 +86,19 @@ def correct_stored(stack: EngineStack, report: Report, marks: Mapping[str, Marks
 
 
 def is_only_imported(resource: Mapping[str, Any]) -> bool:
-    """Whether no program has declared a resource of the state yet: only then does the engine note its dependencies."""
+    """Return whether a resource in the state was imported, but never declared by a program.
+
+    Pulumi records a resource's property dependencies only once a program declares it.
+    """
     return "propertyDependencies" not in resource
 
 
 @contextmanager
 def keeping(stack: EngineStack, kept: KeptByName) -> Iterator[None]:
-    """Leave receipts before an update, and take what was kept out of the stored inputs after it. Raises SlothError."""
+    """Save receipts of the kept values before an update, and remove those values from the stored inputs afterwards.
+
+    Raises SlothError.
+    """
     _clean_inputs(stack, kept, receipts=True)
     try:
         yield
@@ -104,7 +110,7 @@ def keeping(stack: EngineStack, kept: KeptByName) -> Iterator[None]:
 
 
 def _clean_inputs(stack: EngineStack, kept: KeptByName, *, receipts: bool = False) -> None:
-    """Take what was kept out of the stored inputs. Raises SlothError."""
+    """Remove the kept external values from the inputs in the stack's state. Raises SlothError."""
     if not kept:
         return
     with stack.editing() as resources:
@@ -117,7 +123,7 @@ def _clean_inputs(stack: EngineStack, kept: KeptByName, *, receipts: bool = Fals
 
 
 def clean_resource(resource: dict[str, Any], kept: Sequence[Kept]) -> None:
-    """Take what was kept, now or by a killed run, out of the inputs of one resource of the state."""
+    """Remove the external values that this run or a killed run has kept from the stored inputs of one resource."""
     items = [*_read_receipts(resource), *(item for item in kept if not contains_secret(item.own))]
     resource["inputs"] = disown(resource.get("inputs") or {}, items)
     resource["ignoreChanges"] = [path for path in resource.get("ignoreChanges") or () if not path.startswith(_RECEIPT)]

@@ -1,4 +1,6 @@
-"""The rule for what sloth owns on a resource: what its program declares, or declared last time. The rest is kept. Pure functions.
+"""Decides which values of a resource sloth owns: those that its program declares now or declared last time.
+
+All other values are kept. Pure functions.
 
 It compares three values of each property: the program's, the state's input, and the cloud's. See docs/decisions/0075-owned.md.
 """
@@ -26,7 +28,7 @@ _IDENTITIES = ("key", "name", "label")  # two entries of a list that agree in on
 
 @dataclass(frozen=True, kw_only=True)
 class Kept:
-    """Something on a resource that is not sloth's.
+    """A value on a resource that sloth does not own, and therefore preserves.
 
     The program declares `value` or `entries` in addition to its own. Without either, it ignores the path.
     """
@@ -49,7 +51,7 @@ class Kept:
 
 @dataclass
 class Finding:
-    """How one top-level property differs."""
+    """The differences in one top-level property, sorted by owner."""
 
     kept: list[Kept] = field(default_factory=list)
     drifted: list[Kept] = field(default_factory=list)  # sloth's own values that were changed at the cloud
@@ -58,12 +60,12 @@ class Finding:
 
     @property
     def is_settled(self) -> bool:
-        """Whether it differs only in what others have set."""
+        """Whether the property differs only in values that were set outside sloth."""
         return bool(self.kept) and not self.drifted and not self.is_edited
 
 
 def examine(reading: Reading, key: str, marks: Marks, *, exact: bool = True) -> Finding:
-    """Sort the parts of a property by owner.
+    """Sort the parts of the property `key` into values that sloth owns and values that were set outside sloth.
 
     `exact`: an entry of sloth's list is sloth's as a whole, so that a firewall rule cannot gain another kind of source.
     """
@@ -125,7 +127,10 @@ class _Walk:
             self._keep(path, declared, live, is_news=live != known)
 
     def _has_parts(self, path: Path, declared: Any, stored: Any) -> bool:
-        """A block that the program has dropped goes as a whole. Of tags and documents, only sloth's own keys go."""
+        """Return whether to compare the value key by key.
+
+        A block that the program has dropped is removed as a whole, but in tags and documents only sloth's own keys are removed.
+        """
         return _is_block(declared) or (declared is None and _is_block(stored) and self._has_free_keys(path))
 
     def _has_free_keys(self, path: Path) -> bool:
@@ -169,7 +174,7 @@ class _Walk:
 
 
 def merge_entries(reading: Reading, key: str, is_wanted: Callable[[Any], bool]) -> list[Kept]:
-    """Keep a property as the cloud has it, with the program's wanted entries, and without those that the program has dropped.
+    """Keep the cloud's value of a property, adding the program's wanted entries and removing the entries that it dropped.
 
     Returns nothing if that is the declared value.
     """
@@ -196,7 +201,7 @@ def _merge(declared: Any, stored: Any, live: Any, is_wanted: Callable[[Any], boo
 
 
 def _is_same_rule(own: Any, live: Any) -> bool:
-    """Whether two entries differ at most in the content of their lists, as a firewall's rule does with other sources."""
+    """Return whether two entries differ at most in the content of their lists, like a firewall rule with other sources."""
     if not (_is_block(own) and _is_block(live)):
         return bool(own == live)
     lists = [key for key, value in own.items() if value and isinstance(value, list)]
@@ -205,7 +210,7 @@ def _is_same_rule(own: Any, live: Any) -> bool:
 
 
 def disown(inputs: Mapping[str, Any], kept: Iterable[Kept]) -> dict[str, Any]:
-    """Return stored inputs without what was kept. Else the next run would take it for a value that has left the spec."""
+    """Return the stored inputs without the kept values, which the next run would mistake for values removed from the spec."""
     result = dict(inputs)
     for item in kept:
         result = _disown(result, item.path, item)
@@ -229,7 +234,7 @@ def _disown(value: Any, path: Path, item: Kept) -> Any:
 
 
 def read_document(text: Any) -> Any:
-    """Parse a text that holds a JSON or YAML object; return anything else as it is."""
+    """Parse a string that contains a JSON or YAML object. Any other value is returned unchanged."""
     if not isinstance(text, str):
         return text
     for parse in (json.loads, yaml.safe_load):  # YAML refuses JSON that is indented with tabs
@@ -244,7 +249,10 @@ def write_document(document: Any) -> str:
 
 
 def _has_left(default: Any, live: Any) -> bool:
-    """Whether somebody has changed a default. One that was never applied, as after an import, only fills a gap."""
+    """Return whether someone has changed a default value.
+
+    A default that was never applied, as after an import, is used only if the cloud has no value.
+    """
     return not _is_empty(live) if default is None else not _holds(default, live, exact=False)
 
 
@@ -253,7 +261,7 @@ def _version(text: Any) -> tuple[int, ...]:
 
 
 def _is_entry(own: Any, live: Any) -> bool:
-    """Whether an entry of the cloud's list is this one of sloth's, even if it was edited."""
+    """Return whether the cloud's list entry `live` is sloth's entry `own`, even if it was edited."""
     if isinstance(own, str) and isinstance(live, str) and "=" in own:  # a taint
         return own.partition("=")[0] == live.partition("=")[0]
     if _is_block(own) and _is_block(live) and any(own.get(key) and own[key] == live.get(key) for key in _IDENTITIES):
@@ -262,7 +270,7 @@ def _is_entry(own: Any, live: Any) -> bool:
 
 
 def _holds(own: Any, live: Any, *, exact: bool) -> bool:
-    """Whether the cloud has sloth's value. Order does not count; further keys of a block count only if `exact`."""
+    """Return whether the cloud has sloth's value. Order is ignored, and a block's extra keys count only with `exact`."""
     if not own and not live:
         return True
     if _is_block(own) and _is_block(live):

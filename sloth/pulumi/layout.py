@@ -25,7 +25,7 @@ Placement = Mapping[str, Any]
 
 
 def assign(names: Sequence[str], roles: Mapping[str, str], known: Mapping[str, Placement]) -> dict[str, int]:
-    """Assign a stack's number to each new node: the first one with room; control planes are always in 0."""
+    """Assign each new node to the first stack that has room. Control-plane nodes are always in stack 0."""
     used = Counter(int(placement.get("stack", 0)) for placement in known.values())
     large = len(names) + len(known) > STACK_SIZE
     answer = {}
@@ -39,7 +39,7 @@ def assign(names: Sequence[str], roles: Mapping[str, str], known: Mapping[str, P
 
 
 def details(spec: ClusterSpec, pool_name: str) -> dict[str, Any]:
-    """Pool settings to keep in a placement, so that the server's declaration stays the same when the pool changes."""
+    """Return the pool settings to save in a placement, so that a server's declaration does not change when its pool does."""
     pool = spec.pool(pool_name)
     options = pool.options
     cloud = cloud_named(pool.provider)
@@ -91,7 +91,7 @@ def plans(
     user_data: Mapping[str, Secret],
     cluster_id: str = "",
 ) -> dict[int, CloudPlan]:
-    """Number -> plan of each stack. The first always exists, because it has the network."""
+    """Return the plan of each stack, by stack number. The first stack always exists, because it contains the network."""
     servers = {name: server(name, placement, user_data.get(name)) for name, placement in placements.items()}
     numbers = {name: int(placement.get("stack", 0)) for name, placement in placements.items()}
     members = tuple(name for name, one in servers.items() if one.role == "control-plane")
@@ -127,5 +127,5 @@ def plans(
 
 
 def stack_name(cloud: str, number: int) -> str:
-    """`hcloud`, then `hcloud-1`, …"""
+    """Return the name of a cloud's stack: `hcloud` for the first, then `hcloud-1`, and so on."""
     return f"{cloud}-{number}" if number else cloud

@@ -1,4 +1,4 @@
-"""Reads the engine's locks in a cluster's state and removes those of dead engines.
+"""Reads Pulumi's locks in a cluster's state, and removes the locks of dead Pulumi processes.
 
 A lock is a small JSON file below `.pulumi/locks/organization/PROJECT/STACK/` that names its creator (pulumi/pulumi,
 pkg/backend/diy/lock.go). The engine's own `cancel` deletes all of them without asking.
@@ -25,26 +25,26 @@ class Shelf(Protocol):
     """The storage operations needed here; implemented by `sloth.object_store.store`."""
 
     def names(self, folder: str) -> list[str]:
-        """Files directly in a folder; empty if it does not exist."""
+        """List the files directly in a directory. The list is empty if the directory does not exist."""
 
     def folders(self, folder: str) -> list[str]:
-        """Folders directly in a folder."""
+        """List the direct subdirectories of a directory."""
 
     def read(self, path: str) -> bytes:
-        """Content of a file; b"" if it does not exist."""
+        """Return the content of a file, or b"" if the file does not exist."""
 
     def overwrite(self, path: str, data: bytes) -> None:
-        """Create or replace a file, all at once."""
+        """Create or replace a file atomically."""
 
     def delete(self, path: str) -> None:
         """Delete a file if it exists."""
 
     def age(self, path: str) -> float:
-        """Seconds since a file was written, by the storage's clock; 0 if it does not exist."""
+        """Return the seconds since a file was written, by the storage's clock, or 0 if the file does not exist."""
 
 
 class Directory:
-    """A local directory as a `Shelf`."""
+    """The storage operations for a local directory."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
@@ -80,7 +80,9 @@ class Directory:
 
 
 def unlock(shelf: Shelf, project: str, below: str = "") -> list[str]:
-    """Remove the locks of dead engines and return their owners. Raises StateError, and removes nothing, if one is alive here.
+    """Remove the locks of all stacks, and return their owners.
+
+    Raises StateError, and removes nothing, if an owner is still running on this machine.
 
     Engines on other machines cannot be checked: the user of `sloth unlock` has to know.
     """
@@ -103,7 +105,7 @@ def unlock(shelf: Shelf, project: str, below: str = "") -> list[str]:
 
 
 def sweep(shelf: Shelf, project: str, stack: str, below: str = "") -> list[str]:
-    """Remove locks on a stack whose engine is certainly dead, and return their owners."""
+    """Remove a stack's locks whose Pulumi process is certainly dead, and return their owners."""
     folder = f"{below}{_FOLDER}/{project}/{stack}"
     gone = []
     for name in shelf.names(folder):
@@ -116,7 +118,7 @@ def sweep(shelf: Shelf, project: str, stack: str, below: str = "") -> list[str]:
 
 
 def purge(shelf: Shelf, project: str, below: str = "") -> int:
-    """Delete the engine's files of stacks that no longer exist, and return their number.
+    """Delete Pulumi's files of stacks that no longer exist, and return the number of deleted files.
 
     `stack rm` leaves history, backups and a copy of the last state (pulumi/pulumi, pkg/backend/diy/state.go).
     """
@@ -137,7 +139,7 @@ def _purge(shelf: Shelf, folder: str) -> int:
 
 
 def _holder(text: bytes) -> tuple[str, int, str]:
-    """Host, process and description of a lock's owner; unknown if it cannot be read."""
+    """Return the host, PID and description of a lock's owner, or an unknown owner if the lock cannot be parsed."""
     try:
         known = json.loads(text)
         host, pid = str(known["hostname"]), int(known["pid"])

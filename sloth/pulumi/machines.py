@@ -1,4 +1,4 @@
-"""Implements `sloth.contracts.provider.Machines` for one cloud with the engine's stacks."""
+"""Implements `sloth.contracts.provider.Machines` for one cloud with Pulumi stacks."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ _SEEN = 120.0  # seconds until a server that was made must be listed by its clou
 
 @dataclass(kw_only=True)
 class CloudMachines(Machines):
-    """One cluster at one cloud."""
+    """Manages the machines of one cluster at one cloud."""
 
     cloud: Cloud
     spec: ClusterSpec
@@ -78,7 +78,7 @@ class CloudMachines(Machines):
     _staying: frozenset[str] = frozenset()  # nodes that this run has asked for; all others are about to leave
 
     def survey(self) -> Sequence[Machine]:
-        """Every server of the cluster, as listed by the cloud."""
+        """Return every server of the cluster, as listed by the cloud."""
         return [with_start_hint(self.cloud, found.machine) for found in self._find_resources() if found.machine is not None]
 
     def disks(self) -> Sequence[Found]:
@@ -94,7 +94,7 @@ class CloudMachines(Machines):
         return find_protected(self.cloud, self.engine, own, unmarked)
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        """For a deletion of everything, so also those that have lost their tags."""
+        """Return the protected resources for a deletion of everything, including resources that have lost their tags."""
         return find_protected(self.cloud, self.engine, items, self._inventory.list_unmarked())
 
     def measure(self, names: Sequence[str]) -> Mapping[str, Measured]:
@@ -103,11 +103,11 @@ class CloudMachines(Machines):
         return measure_nodes(self.cloud, self.spec, placements, self._find_resources(), self.engine)
 
     def originals(self) -> Originals | None:
-        """List what the engine has created; None if the record needs no update."""
+        """List the resources that Pulumi has created, or return None if the record needs no update."""
         return self._inventory.list_originals(has_changed=self.has_changed)
 
     def refuse_unlisted(self) -> None:
-        """Check that the servers of known nodes which the survey lacks are gone. Raises MachinesError."""
+        """Raise MachinesError unless each known node's server that is missing from the survey was really deleted."""
         record = self.record() or Record(cluster=self.spec.name)
         listed = {machine.name for machine in self.survey()}
         if missing := [name for name in self._recorded() if name not in listed and record.node(name).host_keys]:
@@ -139,7 +139,7 @@ class CloudMachines(Machines):
         return {name: {**placement, **whose} for name, placement in placements.items()}
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
-        """Create or update these servers and their shared resources. Those of leaving nodes stay until `delete`."""
+        """Create or update these servers and their shared resources. The resources of leaving nodes stay until `delete`."""
         requests = {request.name: request for request in wanted}
         self._refuse_taken_names()
         off = self._off(requests)
@@ -155,7 +155,7 @@ class CloudMachines(Machines):
         return machines
 
     def delete(self, names: Sequence[str]) -> None:
-        """Delete these nodes' servers and their resources; with the last ones, also the shared resources."""
+        """Delete these nodes' servers and their resources. If no node remains, delete the shared resources too."""
         self._find_resources()  # in another account nothing is there, and the engine would forget all of it
         self._addresses.keep(self._plans(self._recorded(), {}) if list_keeping_pools(self.spec, self.cloud.name) else {}, names)
         self._addresses.report(leaving=names)
@@ -208,7 +208,7 @@ class CloudMachines(Machines):
         return all(supervise(jobs, self.engine.command, self.stop, title="firewall", pulse=self.engine.pulse).values())
 
     def destroy(self) -> None:
-        """Delete all that is provably the cluster's."""
+        """Delete all resources that provably belong to the cluster."""
         self._find_resources()  # in another account nothing is there, and the engine would forget all of it
         announced = self._addresses.list_releasable()
         self._addresses.detach()
@@ -217,11 +217,11 @@ class CloudMachines(Machines):
             self._teardown.delete_strays([item for item in self._addresses.list_releasable() if item in announced])
 
     def expect(self, deletion: Deletion) -> None:
-        """Use this evidence from now on."""
+        """Use the evidence in `deletion` for all later decisions about who owns a resource."""
         self._inventory.deletion = deletion
 
     def owners(self) -> Owners:
-        """Sort what exists now by owner."""
+        """Classify the existing resources by owner."""
         self._find_resources()
         return self._addresses.add_to(self._inventory.verified())
 
@@ -244,12 +244,12 @@ class CloudMachines(Machines):
         return changed
 
     def differs(self, wanted: NamePlan) -> bool:
-        """Whether `publish` would change the name."""
+        """Return whether `publish` would change the DNS records."""
         jobs = {"dns": partial(Names(cloud=self.cloud, engine=self.engine).differs, wanted)}
         return supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
 
     def added_records(self, published: NamePlan) -> Sequence[MachineChange]:
-        """Warn of other addresses at the name that `publish` leaves, and return them."""
+        """Warn about other addresses of the DNS name, which `publish` leaves in place, and return them as plan rows."""
         find = partial(find_added_records, self.cloud.drift_rules(), published, EngineReader(self.cloud, self.engine))
         added = supervise({"dns": find}, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
         for text in added.warnings():
@@ -257,7 +257,7 @@ class CloudMachines(Machines):
         return [in_plan(self.cloud.name, change, (), {}) for change in added.changes()]
 
     def end(self) -> None:
-        """Stop all engines at the end of a run."""
+        """Stop all Pulumi processes at the end of a run."""
         self.engine.command.end(LAST)
 
     def leftovers(self) -> Sequence[str]:
@@ -266,11 +266,11 @@ class CloudMachines(Machines):
         return [*(describe(item, self.cloud.name) for item in owners.deletable), *owners.released_addresses]
 
     def balance(self, targets: Sequence[str]) -> str:
-        """Address of the API's load balancer if the spec has one; `apply` has created it."""
+        """Return the address of the API's load balancer, which `apply` has created, if the spec has one."""
         return self.balanced()
 
     def balanced(self) -> str:
-        """Address of an existing load balancer, after `preview`."""
+        """Return the address of the existing load balancer, which is known after `preview`."""
         return f"{self._balancer}:6443" if self._balancer else ""
 
     @cached_property
@@ -309,12 +309,12 @@ class CloudMachines(Machines):
         return ours
 
     def _refuse_taken_names(self, new: Collection[str] = ()) -> None:
-        """Refuse to build where others have the cluster's names, or those of these nodes' parts. Raises StateError."""
+        """Raise StateError if foreign resources already have the cluster's names, or those of the `new` nodes' resources."""
         self._find_resources()
         refuse_taken_names(self.cloud.name, self.spec.name, self._inventory.owners(), new)
 
     def _off(self, requests: Mapping[str, MachineRequest]) -> frozenset[str]:
-        """Stopped servers for the engine to start. Raises MachinesError if it cannot."""
+        """Return the stopped servers that Pulumi must start. Raises MachinesError if this cloud cannot start servers."""
         off = [machine for machine in self.survey() if machine.name in requests and not machine.running]
         off = [machine for machine in off if not requests[machine.name].may_stay_off]
         if not self.cloud.starts:
@@ -378,7 +378,7 @@ class CloudMachines(Machines):
         return tasks
 
     def _apply_plans(self, plans: dict[int, CloudPlan], **nodes: frozenset[str]) -> None:
-        """Update the first stack, which has the network, then the others in parallel. `nodes` as in `_tasks`."""
+        """Update the first stack, which has the network, then the others in parallel. `nodes` is passed to the stack tasks."""
         first = self._settle(self._tasks({0: plans[0]}, None, **nodes))
         answers = next(iter(first.values()))[1]
         self._balancer = answers.balancer
@@ -388,7 +388,7 @@ class CloudMachines(Machines):
             self.has_changed = True
 
     def _others(self, plans: Mapping[int, CloudPlan]) -> dict[int, CloudPlan]:
-        """All stacks except the first that have servers, or had some and must be emptied."""
+        """Return the plans of all stacks after the first, including stacks that once had servers and must be emptied."""
         numbers = [int(number) for name in self._stacks() if (number := name.removeprefix(f"{self.cloud.name}-")).isdigit()]
         empty = {number: replace(plans[0], servers=(), balance=()) for number in numbers}
         return {number: plan for number, plan in {**empty, **plans}.items() if number}
@@ -407,14 +407,14 @@ class CloudMachines(Machines):
             raise
 
     def _find_again(self) -> Sequence[Found]:
-        """Survey the cloud in the middle of changes, and keep nothing of it."""
+        """Survey the cloud in the middle of changes, without caching the result."""
         self._inventory.reset()
         found = self._find_resources()
         self._inventory.reset()
         return found
 
     def _seen(self, names: Sequence[str]) -> Sequence[Machine]:
-        """The machines of these nodes, in order. Retries, because some clouds list new servers and addresses late."""
+        """Return the machines of these nodes, in order. Retries, because some clouds list new servers and addresses late."""
         for _ in range(int(_SEEN / 2)):
             machines = {machine.name: machine for machine in self.survey()}
             missing = [
@@ -434,7 +434,7 @@ class CloudMachines(Machines):
         )
 
     def _stacks(self) -> list[str]:
-        """All stacks in the record or on this machine."""
+        """Return the names of all stacks in the record or on this machine."""
         numbers = {int(str(place.get("stack", 0))) for place in self._recorded().values()}
         names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
         apart = {stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these

@@ -1,4 +1,4 @@
-"""Implements `sloth.contracts.managed.Service` with one stack of the engine.
+"""Implements `sloth.contracts.managed.Service` with one Pulumi stack.
 
 Every plan and change refreshes the state first: these clusters change by themselves, and have few resources.
 """
@@ -53,7 +53,7 @@ _NOTHING = Seen()
 
 @dataclass(kw_only=True)
 class EngineService:
-    """One managed cluster."""
+    """Creates, changes and deletes one managed cluster through Pulumi."""
 
     service: Managed
     cloud: Cloud
@@ -68,7 +68,7 @@ class EngineService:
     _others: Adjustments = field(default_factory=Adjustments)  # what others have added, by the last preview
 
     def survey(self) -> Seen:
-        """Return the cluster's own part of the survey. Asks again only after a change."""
+        """Return the part of the survey that belongs to this cluster. The cloud is queried again only after a change."""
         owners = self._inventory.owners()
         foreign = self._has_foreign_cluster(owners)
         return replace(
@@ -80,15 +80,18 @@ class EngineService:
         )
 
     def expect(self, deletion: Deletion) -> None:
-        """Use this evidence from now on."""
+        """Use the evidence in `deletion` for all later decisions about who owns a resource."""
         self._inventory.deletion = deletion
 
     def owners(self) -> Owners:
-        """Sort what exists now by owner."""
+        """Classify the existing resources by owner."""
         return self._inventory.verified()
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        """Also the cluster itself if it has lost its tags: it would be left without its roles and network."""
+        """Return the protected resources, checking the cluster itself too if it has lost its tags.
+
+        Otherwise the cluster would be left without its roles and network.
+        """
         unmarked = [item for item in self._inventory.list_unmarked() if item.token == self.service.cluster_type]
         return find_protected(self.cloud, self.engine(), items, unmarked)
 
@@ -107,7 +110,7 @@ class EngineService:
         return ask(self.engine(), lambda: self.service.find_newer_images(self.cloud, self.spec, pools))
 
     def preview(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[MachineChange]:
-        """Refuses what `apply` would refuse."""
+        """Predict the changes of `apply`, and raise the same refusals as `apply`."""
         report = self._supervised("plan", lambda: self._guarded(plan, going))
         strays = self._strays(plan, report)
         added = self._added(report)
@@ -116,12 +119,15 @@ class EngineService:
         return [self._in_plan(each, taken=(each.token, each.name) in strays) for each in changes]
 
     def apply(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[str]:
-        """After an interruption, the next call imports what the state has missed."""
+        """Apply the plan, and return the changed resources.
+
+        After an interruption, the next call imports the resources that are missing from Pulumi's state.
+        """
         title = f"cluster at {self.service.title}"
         return self._supervised(title, lambda: patiently(lambda: self._apply(plan, going), self.engine(), self.stop))
 
     def admit(self, plan: ManagedPlan, cidr: str) -> bool:
-        """Apply only the plan's list of who may reach the API; return whether it has `cidr`."""
+        """Apply only the plan's allow-list for the API, and return whether the list contains `cidr`."""
 
         def declare(adjustments: Adjustments) -> Program:
             return declaring(lambda: self.service.declare(self.cloud, plan), None, adjustments)
@@ -136,13 +142,13 @@ class EngineService:
             self._inventory.reset()
 
     def destroy(self, keep: Collection[str]) -> Sequence[str]:
-        """Delete all that is provably the cluster's, except for these disks; return what is left of it."""
+        """Delete all resources that provably belong to the cluster, except the disks in `keep`. Return the leftovers."""
         self._retain(keep)
         self._supervised("delete", self._destroy)
         return self.leftovers()
 
     def leftovers(self, keep: Collection[str] = ()) -> list[str]:
-        """Describe what `destroy` would delete. Refuses what it would refuse."""
+        """Describe the resources that `destroy` would delete, and raise the same refusals as `destroy`."""
         self._retain(keep)
         things = self._deletable()
         return [f"{self._kind(one.token) or one.kind} {one.name} ({self.cloud.name}, {one.id})" for one in things]
@@ -241,7 +247,7 @@ class EngineService:
         return self._guarded(plan, going)
 
     def _compare(self, plan: ManagedPlan) -> Report:
-        """Preview, and remember what others have set."""
+        """Preview the plan, and remember the values that were set outside sloth."""
         declare = partial(self.service.declare, self.cloud, replace(plan, written=self.written))
         report, self._others = compare_refreshed(self._stack, declare, self.cloud.drift_rules())
         return report
@@ -254,7 +260,7 @@ class EngineService:
         return added
 
     def _strays(self, plan: ManagedPlan, report: Report) -> dict[tuple[str, str], str]:
-        """Resources to create that exist already."""
+        """Return the IDs of the resources that the preview would create although they already exist."""
         return {
             (change.token, change.name): one.id
             for change in report.changes.values()
@@ -266,7 +272,7 @@ class EngineService:
         return one.token == token and (token == self.service.cluster_type or one.name in (name, f"{self.spec.name}-{name}"))
 
     def _guarded(self, plan: ManagedPlan, going: Collection[str]) -> Report:
-        """A preview. Raises MachinesError if it replaces anything, or deletes the cluster or a pool that is not `going`."""
+        """Preview the plan. Raises MachinesError if it replaces anything, or deletes the cluster or a pool not in `going`."""
         report, cluster = self._compare(plan), self.survey().cluster
         staying = {pool.name for pool in cluster.pools if pool.name not in going} if cluster else set()
         fluid = (self.cloud.fluid | self.service.fluid) - {self.service.cluster_type, self.service.pool_type}
@@ -323,7 +329,7 @@ class EngineService:
         self.expect(replace(deletion, retained=(*deletion.retained, *handles)))
 
     def _deletable(self) -> list[Found]:
-        """Return all that goes. Raises MachinesError if the cluster would take along what must stay."""
+        """Return all resources to delete. Raises MachinesError if deleting the cluster would delete resources that must stay."""
         owners = self.owners()
         clusters = [item for item in owners.ours if item.token == self.service.cluster_type]
         inside = [describe(item, self.cloud.name) for cluster in clusters for item in owners.others_in(cluster)]
@@ -367,7 +373,10 @@ class EngineService:
         stack.remove()
 
     def _delete(self, tokens: Collection[str]) -> None:
-        """Resources of these kinds, or all. Those that the state lacks go first: nothing in it can depend on them."""
+        """Delete the resources of these types, or all resources.
+
+        Those that are missing from Pulumi's state are deleted first, because nothing in the state can depend on them.
+        """
         stack = EngineStack(self.engine(), self.service.name)
         known = [x for x in stack.state().get("resources") or () if x["type"] in tokens or (not tokens and x.get("id"))]
         found = [one for one in self._deletable() if one.token in tokens or not tokens]
@@ -379,7 +388,7 @@ class EngineService:
             patiently(lambda: stack.destroy([x["urn"] for x in known] if tokens else ()), self.engine(), self.stop)
 
     def _delete_found(self, things: Sequence[Found], *, patient: bool = True) -> None:
-        """Import them into a stack of their own, and delete them with it."""
+        """Delete resources that are missing from Pulumi's state, by importing them into a scratch stack."""
         things = [one for one in things if one.token]
         if not things:
             return

@@ -1,4 +1,4 @@
-"""Tells the user once what others have set on a stack's resources. This machine remembers what it has told."""
+"""Reports once each value that was set outside sloth on a stack's resources. This machine remembers what it has reported."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from sloth.pulumi.task import Task
 
 
 def mention_kept(stack: EngineStack, cloud: str, kept: KeptByName, added: Added, *, remember: bool) -> None:
-    """Name what is kept for the first time, without its values. `remember`: it is not named again while it lasts."""
+    """Report the external settings that are kept for the first time, without their values.
+
+    With `remember`, a setting is not reported again as long as it exists.
+    """
     path = stack.engine.work / f"{stack.name}.kept"
     told = _read(path)
     properties = {_identify(name, item): (name, item) for name, items in kept.items() for item in items if item.is_news}
@@ -37,7 +40,10 @@ def mention_kept(stack: EngineStack, cloud: str, kept: KeptByName, added: Added,
 
 
 def mention_lost(task: Task, report: Report, kept: KeptByName, *, remember: bool) -> None:
-    """Warn that a new server lacks what was kept on the earlier one of its name. `remember`: note what is kept now."""
+    """Warn that a new server lacks the external settings that were kept on the earlier server of its name.
+
+    With `remember`, save the settings that are kept now.
+    """
     path = task.stack.engine.work / f"{task.stack.name}.kept-on-servers"
     noted = _read(path)  # each is `NODE PATH`
     servers = {server.name for server in task.plan.servers} - task.leaving - task.gone
@@ -56,7 +62,7 @@ def mention_lost(task: Task, report: Report, kept: KeptByName, *, remember: bool
 
 
 def _identify(name: str, item: Kept) -> str:
-    """A further entry in the same list is news too."""
+    """Return a key for a kept value. The key covers the list entries, so that a further entry is reported too."""
     entries = sorted(json.dumps(entry, sort_keys=True) for _, entry in item.entries)
     return hashlib.sha256(json.dumps([name, item.path, entries]).encode()).hexdigest()[:16]
 

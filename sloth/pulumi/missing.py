@@ -1,4 +1,4 @@
-"""Servers that a survey lacks: whether they are deleted, and what stays of their nodes."""
+"""Checks whether the servers that are missing from a survey were deleted, and decides which of their nodes' resources stay."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.pulumi.inventory import Inventory
 
 
 def require_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], reader: CloudReader) -> None:
-    """Ask the cloud for the servers of these nodes by their ids in the state. Raises MachinesError unless all are gone."""
+    """Look up these nodes' servers at the cloud by their IDs in Pulumi's state. Raises MachinesError unless all are gone."""
     for resource in state:
         node = name_of(resource["urn"])
         if node not in nodes:
@@ -40,7 +40,7 @@ def require_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], 
 def select_held(
     cloud: str, record: Record, changing: Collection[str], found: Iterable[Found], inventory: Inventory
 ) -> Placements:
-    """Return the other nodes, whose resources stay as they are. Raises MachinesError.
+    """Return the placements of the nodes outside `changing`, whose resources stay as they are. Raises MachinesError.
 
     None gets a new server, since this run has no user-data for it. A member's deleted server stays in the engine's state.
     """

@@ -1,4 +1,4 @@
-"""The API's DNS name at a cloud, in a small stack of its own that is created, changed and deleted with the cluster.
+"""Manages the API's DNS name at a cloud, in a small separate stack that is created, changed and deleted with the cluster.
 
 Records without the cluster's marker (`sloth.model.names`) belong to somebody else and are never changed.
 """
@@ -40,11 +40,11 @@ class Names:
 
     @property
     def stack(self) -> EngineStack:
-        """The engine's stack for the name."""
+        """The Pulumi stack that holds the DNS records."""
         return EngineStack(self.engine, stack_name(self.cloud.name), refreshes=True)
 
     def publish(self, wanted: NamePlan, before: NamePlan | None) -> bool:
-        """Publish the name; return whether anything changed. `before` = the recorded state. Raises SlothError."""
+        """Publish the DNS name, and return whether anything changed. `before` is the recorded name. Raises SlothError."""
         if not wanted.targets:
             raise MachinesError(
                 "cloud/name-without-address",
@@ -67,13 +67,16 @@ class Names:
         return changed
 
     def differs(self, wanted: NamePlan, *, remember: bool = False) -> bool:
-        """Whether the zone differs from the plan. Writes no state. `remember`: as in `mention_kept`. Raises SlothError."""
+        """Return whether the DNS zone differs from the plan, without writing any state.
+
+        With `remember`, kept external settings are not reported again. Raises SlothError.
+        """
         report, others, listed = self._compare(wanted)
         mention_kept(self.stack, self.cloud.name, others.kept, Added(), remember=remember)
         return bool(report.changes) or any(record.part not in report.kept for record in listed)
 
     def _compare(self, wanted: NamePlan) -> tuple[Report, Adjustments, list[Listed]]:
-        """Preview against the cloud, and list the records at both names in the same run of the engine."""
+        """Preview against the cloud, and list the records at the host name and the marker name in the same Pulumi run."""
         listed: list[Listed] = []
 
         def run() -> None:
@@ -95,7 +98,10 @@ class Names:
         self._delete(self.stack, [each for each in _marked(known, self._listed(known)) if each.id])
 
     def _was_handed_over(self, known: NamePlan) -> bool:
-        """Whether a published name has another owner now. Where records cannot be listed, those of the state are read."""
+        """Return whether a published name now has another owner.
+
+        If the cloud cannot list records, the records in Pulumi's state are read instead.
+        """
         if self.cloud.lists_names():
             return _has_other_owner(known, self._listed(known))
         readings = self.stack.preview(lambda: None).readings.values()
@@ -143,8 +149,10 @@ class Names:
         return bool(ids or deleted or done.changes)
 
     def _claim(self, wanted: NamePlan, listed: list[Listed], known: set[str], new: set[str]) -> Ids:
-        """Sort the records that are not in the state: import those of an earlier run of this cluster if needed, delete the
-        rest. Raises MachinesError for records of others.
+        """Handle the records that Pulumi's state lacks, and return the IDs to import.
+
+        The records of an earlier run of this cluster are imported if needed, and otherwise deleted. Raises MachinesError for
+        records of another owner.
         """
         marked = _marked(wanted, listed)
         strange = [record for record in listed if record.part not in known]
@@ -161,14 +169,14 @@ class Names:
             import_and_destroy(stack, [ids], lambda batch: stack.up(strays(batch)), stack.destroy)
 
     def _listed(self, plan: NamePlan) -> list[Listed]:
-        """Existing records at both names; empty if the cloud cannot list them."""
+        """Return the records at the host name and the marker name, or nothing if the cloud cannot list records."""
         if not self.cloud.lists_names():
             return []
         return ask(self.engine, lambda: _relevant(plan, self.cloud.listed(plan)))
 
 
 def stack_name(cloud: str) -> str:
-    """Name of the stack."""
+    """Return the name of the cloud's DNS stack."""
     return f"{cloud}-dns"
 
 
@@ -177,12 +185,12 @@ def _relevant(plan: NamePlan, records: Iterable[Listed]) -> list[Listed]:
 
 
 def _counts(plan: NamePlan, each: Listed) -> bool:
-    """Ignore TXT records at the name itself; at the marker's name all records are TXT."""
+    """Return whether a record matters: a non-TXT record at the host name, or a TXT record at the marker's name."""
     return (each.type == "TXT") is (each.name != plan.host)
 
 
 def _marked(plan: NamePlan, listed: list[Listed]) -> list[Listed]:
-    """The records if the marker is the cluster's, else none."""
+    """Return all `listed` records if the ownership marker is the cluster's, and no records otherwise."""
     marks = {value for each in listed if each.type == "TXT" for value in each.values}
     return listed if plan.owns(marks) else []
 

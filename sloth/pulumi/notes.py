@@ -1,4 +1,4 @@
-"""Local notes about stacks: the last operation ended well, with this program.
+"""Stores a local marker for each stack, which records that the last operation succeeded, and with which program.
 
 With a matching note, a stack that agrees with its cloud needs no `up`. With any note, its state has missed nothing.
 """
@@ -22,7 +22,7 @@ _ONCE = ("user_data", "image", "address")
 
 @dataclass(frozen=True, kw_only=True)
 class Note:
-    """Note about a stack after a successful operation."""
+    """The marker that is saved for a stack after a successful operation."""
 
     digest: str
     servers: tuple[str, ...] = ()
@@ -31,7 +31,7 @@ class Note:
 
 
 def digest(plan: CloudPlan, shared: Mapping[str, str] | None, versions: str) -> str:
-    """Digest of everything that the program depends on. Image and user-data count only when a server is created."""
+    """Return a digest of all inputs of the program, except the image and user data, which matter only for new servers."""
     servers = [{key: value for key, value in vars(server).items() if key not in _ONCE} for server in _sorted(plan)]
     rest = {key: value for key, value in vars(plan).items() if key != "servers"}
     text = json.dumps([servers, rest, shared, versions], sort_keys=True, default=_plain)
@@ -39,7 +39,7 @@ def digest(plan: CloudPlan, shared: Mapping[str, str] | None, versions: str) -> 
 
 
 def _sorted(plan: CloudPlan) -> list[ServerPlan]:
-    """Sort values whose order does not matter to the engine."""
+    """Return the plan's servers sorted by name, because their order does not matter to Pulumi."""
     return sorted(plan.servers, key=lambda server: server.name)
 
 
@@ -52,7 +52,7 @@ def _plain(value: object) -> object:
 
 
 def read(folder: Path, stack: str) -> Note | None:
-    """Read the stack's note; None if there is no readable one."""
+    """Read the stack's success marker. Return None if it is missing or unreadable."""
     try:
         known = json.loads(_path(folder, stack).read_text(encoding="utf-8"))
         return Note(digest=known["digest"], servers=tuple(known["servers"]), shared=known["shared"], balancer=known["balancer"])
@@ -66,12 +66,12 @@ def write(folder: Path, stack: str, note: Note) -> None:
 
 
 def drop(folder: Path, stack: str) -> None:
-    """Delete the note before an operation starts, so that an interrupted one never looks complete."""
+    """Delete the success marker before an operation starts, so that an interrupted operation never looks complete."""
     _path(folder, stack).unlink(missing_ok=True)
 
 
 def stacks(folder: Path) -> list[str]:
-    """Names of all stacks with a note or settings on this machine."""
+    """Return the names of all stacks that have a success marker or settings on this machine."""
     if not is_dir(folder):
         return []
     notes = {path.stem for path in folder.glob("*.note")}

@@ -1,4 +1,4 @@
-"""Finds the servers of others that are in a cluster's network or behind its firewall."""
+"""Finds the foreign servers that are in a cluster's network or behind its firewall."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.pulumi.workspace import Engine
 
 
 def list_network_users(cloud: Cloud, engine: Engine, ours: Sequence[Found]) -> list[Found]:
-    """List what uses these networks and firewalls. Raises MachinesError if the cloud does not tell."""
+    """List the resources that use the networks and firewalls in `ours`. Raises MachinesError if the cloud cannot report them."""
     find = cloud.drift_rules().obstacles
     try:
         return list(find(ours, EngineReader(cloud, engine))) if find else []
@@ -23,6 +23,6 @@ def list_network_users(cloud: Cloud, engine: Engine, ours: Sequence[Found]) -> l
 
 
 def select_foreign(users: Sequence[Found], ours: Sequence[Found]) -> list[Found]:
-    """Return those that are not ours, each once. One without a token is compared by its id alone."""
+    """Return the `users` that are not in `ours`, without duplicates. A resource without a token is compared by ID alone."""
     own = {*map(key_of, ours), *(("", item.id.lower()) for item in ours)}
     return list({key_of(item): item for item in users if key_of(item) not in own}.values())

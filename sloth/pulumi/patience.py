@@ -1,4 +1,4 @@
-"""Repeats an operation of the engine while the cloud refuses it for a reason that passes."""
+"""Retries a Pulumi operation while the cloud refuses it for a temporary reason."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BUSY_PAUSE = 30.0  # seconds between tries while another operation runs, such as
 
 
 def patiently(act: Callable[[], T], engine: Engine, stop: Stop) -> T:
-    """Retry for a minute while a resource is in use, and while it is busy for as long as an operation may take."""
+    """Call `act`, retrying for a minute while a resource is in use, and up to the operation timeout while it is busy."""
     waits = {
         "cloud/in-use": ("a resource is still in use; trying again", PAUSE, TRIES),
         "cloud/busy": ("another operation is in progress; waiting for it", BUSY_PAUSE, engine.pulse.longest_wait / BUSY_PAUSE),

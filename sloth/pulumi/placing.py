@@ -36,7 +36,7 @@ def place_nodes(
     engine: Engine,
     tied: Mapping[str, str] = EMPTY,
 ) -> dict[str, Placement]:
-    """Choose size, location, image and stack of the nodes `new`; `known` are those that stay. Raises ConfigError.
+    """Choose the size, location, image and stack of the `new` nodes. `known` holds the nodes that stay. Raises ConfigError.
 
     `tied` maps nodes to the location of their kept address.
     """
@@ -70,7 +70,7 @@ def place_nodes(
 
 
 def _with_similar_sizes(catalogue: Catalogue, cloud: Cloud, spec: ClusterSpec, engine: Engine) -> Catalogue:
-    """Add the sizes that an error can advise. Each costs a request, so a run that succeeds does without them."""
+    """Add the similar sizes that an error can suggest. Each size costs a request, so a successful run does not load them."""
     similar = [size for pool in cloud.pools(spec) for size in PoolRequest.of(cloud, spec, pool).similar_sizes]
     if not similar:
         return catalogue
@@ -123,7 +123,7 @@ def _combine(cloud: str, problems: Sequence[ConfigError]) -> ConfigError:
 
 
 def describe_placement(place: Mapping[str, object]) -> str:
-    """Give size, location and image, for a plan."""
+    """Describe a placement's size, location and image, for a plan."""
     if not place:
         return ""
     return f"{place['size']} in {place['location']}, {place.get('image_name', place['image'])}"

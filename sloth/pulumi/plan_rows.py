@@ -1,4 +1,4 @@
-"""Describes the engine's changes as rows of a plan."""
+"""Converts Pulumi's resource changes to the rows of a plan."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.pulumi.task import node_of
 
 
 def in_plan(provider: str, change: Change, nodes: Iterable[str], placements: Mapping[str, Mapping[str, Any]]) -> MachineChange:
-    """Describe the change of a resource that belongs to one of these nodes, or to all."""
+    """Convert a change to a plan row. The resource belongs to one of the `nodes`, or is shared by all."""
     node = "" if ADDED in change.causes else node_of(change.name, set(nodes))
     place = placements.get(node, {}) if change.name == node else {}
     action: Action = change.action  # type: ignore[assignment]  # CHANGES has the same words
@@ -33,7 +33,7 @@ def in_plan(provider: str, change: Change, nodes: Iterable[str], placements: Map
 
 
 def _describe_growth(change: Change, node: str, placement: Mapping[str, Any]) -> str:
-    """Say how the disk of an updated server or volume grows; "" if it does not."""
+    """Describe how the disk of an updated server or volume grows, or return "" if it does not grow."""
     for disk, part in list_parts(node, placement).items():
         if change.action == "update" and change.name == part and is_ordered_larger(placement, disk):
             return f"{describe_disk(disk)} grows from {placement[GROWING][disk]} to {list_disks(placement)[disk]} GiB"
@@ -41,6 +41,6 @@ def _describe_growth(change: Change, node: str, placement: Mapping[str, Any]) ->
 
 
 def kind_of(token: str) -> str:
-    """`hcloud:index/server:Server` -> `server`; `…:LoadBalancer` -> `load balancer`."""
+    """Return a readable kind for a Pulumi type token, such as `load balancer` for `hcloud:index/loadBalancer:LoadBalancer`."""
     word = token.rpartition(":")[2]
     return "".join(f" {letter.lower()}" if letter.isupper() and at else letter.lower() for at, letter in enumerate(word))

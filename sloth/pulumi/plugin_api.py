@@ -1,4 +1,4 @@
-"""Implements `CloudApi`: requests to a cloud's API with the settings of its engine plugin."""
+"""Implements `CloudApi`, which sends requests to a cloud's API with the settings of the cloud's Pulumi plugin."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _RULES = Rules(timeout=60.0, accept_errors=True)
 
 
 class PluginApi:
-    """Has the settings of this process. Failures are LookupErrors."""
+    """A cloud API client that reads its settings from this process's environment. Failures raise LookupError."""
 
     def variable(self, name: str) -> str:
         """Return a variable of the plugin's environment; "" if it is not set."""
@@ -29,7 +29,7 @@ class PluginApi:
         return default
 
     def send(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None = None) -> ApiAnswer:
-        """Send one request, once."""
+        """Send one request, without retries."""
         try:
             with open_url(url, _RULES, headers, body, method) as response:
                 content = read_body(response, MAX_ANSWER)

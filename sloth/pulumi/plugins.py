@@ -1,4 +1,4 @@
-"""The engine's plugins, one per cloud: the version that the SDK requires, and how to install it.
+"""Determines the version of each cloud's Pulumi plugin that the SDK requires, and installs the plugin.
 
 Plugins come from their release with a published checksum, a mirror, or the cache; the engine never downloads one itself. Search
 order of the engine: pulumi/pulumi, sdk/go/common/workspace/plugins.go.
@@ -23,12 +23,12 @@ _GITHUB = "github://api.github.com/"  # how SDKs write a download server that is
 
 
 def installed(sdk: Sdk) -> bool:
-    """Whether the cloud's SDK is installed. Does not import it."""
+    """Return whether the cloud's SDK is installed, without importing it."""
     return importlib.util.find_spec(sdk.module) is not None
 
 
 def version(sdk: Sdk) -> str:
-    """Version of the plugin that the SDK requires. Raises ConfigError if the SDK is not installed."""
+    """Return the plugin version that the SDK requires. Raises ConfigError if the SDK is not installed."""
     spec = importlib.util.find_spec(sdk.module)
     if spec is None or not spec.submodule_search_locations:
         raise ConfigError(
@@ -43,7 +43,7 @@ def version(sdk: Sdk) -> str:
 
 
 def need(sdk: Sdk) -> Need:
-    """The plugin with its upstream address and published checksums.
+    """Describe the plugin as an artifact, with its upstream URL and published checksums.
 
     Pulumi's own projects publish what plain `shasum` prints, which is SHA-1 (`.github/workflows/publish.yml` of pulumi-hcloud).
     """
@@ -63,12 +63,12 @@ def need(sdk: Sdk) -> Need:
 
 
 def folder(home: Path, sdk: Sdk) -> Path:
-    """The engine's folder for exactly this version."""
+    """Return the directory in which Pulumi looks for exactly this plugin version."""
     return home / "plugins" / f"resource-{sdk.plugin}-v{version(sdk)}"
 
 
 def there(home: Path, sdk: Sdk) -> bool:
-    """Whether the engine can find it: attached by hand, in PATH, or in its own folder."""
+    """Return whether Pulumi can find the plugin: attached manually, in PATH, or in Pulumi's plugin directory."""
     attached = [each.partition(":")[0] for each in os.environ.get("PULUMI_DEBUG_PROVIDERS", "").split(",")]
     program = f"pulumi-resource-{sdk.plugin}"
     if sdk.plugin in attached or shutil.which(program) is not None:
@@ -77,12 +77,12 @@ def there(home: Path, sdk: Sdk) -> bool:
 
 
 def _aside(target: Path) -> Path:
-    """Temporary file of an installation. While it exists, the engine ignores the plugin."""
+    """Return the temporary path of a plugin installation. While that path exists, Pulumi ignores the plugin."""
     return target.with_name(f"{target.name}.partial")
 
 
 def place(home: Path, sdk: Sdk, binary: Path) -> Path:
-    """Install a plugin's program atomically in the engine's folder."""
+    """Install a plugin's binary atomically in Pulumi's plugin directory."""
     target = folder(home, sdk)
     aside = _aside(target)
     shutil.rmtree(aside, ignore_errors=True)
@@ -96,7 +96,7 @@ def place(home: Path, sdk: Sdk, binary: Path) -> Path:
 
 
 def require(home: Path, sdk: Sdk) -> None:
-    """Raise MachinesError for missing plugins, before the engine fails on them."""
+    """Raise MachinesError if the plugin is missing, before Pulumi fails because of it."""
     if not there(home, sdk):
         raise MachinesError(
             "engine/no-plugin",

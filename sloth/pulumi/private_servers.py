@@ -35,7 +35,7 @@ _sockets: ContextVar[_Sockets | None] = ContextVar("sockets", default=None)
 
 @contextmanager
 def serve_privately() -> Iterator[None]:
-    """Give Unix sockets to the servers that the SDK starts meanwhile in this thread. Raises StateError."""
+    """Make the gRPC servers that the SDK starts in this thread listen on Unix sockets. Raises StateError."""
     sdk: Any = import_module("pulumi.automation._stack")
     sdk.grpc = _Grpc()
     parent = tempfile.gettempdir() if _USABLE_FOLDER.fullmatch(tempfile.gettempdir()) else "/tmp"  # noqa: S108
@@ -50,7 +50,7 @@ def serve_privately() -> Iterator[None]:
 
 
 def name_sockets(arguments: Sequence[str]) -> list[str]:
-    """Return the engine's arguments with the servers' real addresses. Raises MachinesError if a server has a port."""
+    """Return Pulumi's arguments with the servers' socket addresses. Raises MachinesError if a server listens on a port."""
     sockets = _sockets.get()
     return [_name_socket(word, sockets) if sockets else word for word in arguments]
 
@@ -66,7 +66,7 @@ def _name_socket(word: str, sockets: _Sockets) -> str:
 
 
 class _Grpc:
-    """Stands for the module `grpc` in the SDK. Other users of the SDK in this process get ordinary servers."""
+    """Replaces the `grpc` module inside the SDK. Other users of the SDK in this process get ordinary servers."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(import_module("grpc"), name)

@@ -1,4 +1,4 @@
-"""Combines the three parts of a cloud plugin into one program for the engine, and collects its outputs."""
+"""Combines the three parts of a cloud plugin into one Pulumi program, and collects the program's outputs."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Ids = Mapping[tuple[str, str], str]  # (type token, logical name) -> id of a res
 
 @dataclass
 class Answers:
-    """Outputs of a program: all of them after an `up`, in a plan those of existing resources."""
+    """The outputs of a program. All are known after an `up`, but a preview has only the outputs of existing resources."""
 
     shared: dict[str, str] = field(default_factory=dict)
     balancer: str = ""
@@ -62,7 +62,9 @@ def program(
     off: Collection[str] = (),
     adjustments: Adjustments | None = None,
 ) -> Program:
-    """Build the program of one stack. `shared`: ids created by another stack; without them this stack declares the network.
+    """Build the Pulumi program of one stack. `shared` holds the IDs that another stack has created.
+
+    Without them, this stack declares the network.
 
     `still`: whether a resource with this name must stay unchanged. `off`: servers to start.
     """
@@ -92,7 +94,7 @@ def program(
 
 
 def declaring(declare: Callable[[], None], adopt: Ids | None = None, adjustments: Adjustments | None = None) -> Program:
-    """The program of a function that declares resources."""
+    """Build a Pulumi program from a function that declares resources."""
 
     async def run() -> None:
         _no_call_stacks()
@@ -119,7 +121,7 @@ def _no_call_stacks() -> None:
 
 
 async def _settled() -> None:
-    """Return when everything declared is known, or something has failed.
+    """Wait until the outputs of all declared resources are known, or until one has failed.
 
     The SDK itself waits at the end for the first of all outstanding outputs, again and again, which is N² work (pulumi,
     runtime/stack.py, wait_for_rpcs). Here each is awaited once.
@@ -137,7 +139,7 @@ async def _settled() -> None:
 
 
 class _Ids(dict[str, Any]):
-    """Ids of another stack. In a plan, a missing one is an unknown output."""
+    """The resource IDs from another stack. In a preview, a missing ID is an unknown output."""
 
     def __missing__(self, name: str) -> Any:
         import pulumi
@@ -149,7 +151,7 @@ class _Ids(dict[str, Any]):
 
 
 def strays(found: Ids) -> Program:
-    """A program that imports resources by token and id, so that they can be deleted."""
+    """Build a program that imports resources by token and ID, so that they can be deleted."""
 
     def run() -> None:
         import pulumi
@@ -175,7 +177,7 @@ def _capture(value: Any, keep: Callable[[Any], None]) -> None:
 
 
 def _leave_alone(still: Callable[[str], bool]) -> None:
-    """Keep these resources as they are in the state."""
+    """Ignore all changes to the resources for whose names `still` returns True, so that they stay as in the state."""
     import pulumi
     from pulumi.runtime import register_stack_transformation
 

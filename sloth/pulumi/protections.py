@@ -19,7 +19,7 @@ UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials ca
 
 
 def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarked: Sequence[Found] = ()) -> list[Found]:
-    """Return those of the resources that are protected. Raises MachinesError if the cloud does not tell.
+    """Return the resources that are protected against deletion. Raises MachinesError if the cloud cannot report that.
 
     `unmarked`: further ones, from `Inventory.list_unmarked`.
     """
@@ -46,7 +46,10 @@ def refuse_unknown(engine: Engine, summary: str, error: LookupError) -> None:
 
 
 def _read_unmarked(cloud: Cloud, unmarked: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
-    """Add the protections that are properties, and leave out deleted servers, of which no API tells. Raises LookupError."""
+    """Yield the `unmarked` resources with the protections that their properties show.
+
+    Deleted servers are omitted, because no API reports on them. Raises LookupError.
+    """
     rules = cloud.drift_rules().protections
     tokens = {*rules, *cloud.sealed}
     yield from (item for item in unmarked if item.token not in tokens)

@@ -1,4 +1,4 @@
-"""Queries a cloud through its engine plugin, without changes and without a second SDK.
+"""Queries a cloud through its Pulumi plugin, without changes and without a second SDK.
 
 The queries run in a preview of a stack that is always empty and never in shared state (Engine.scratch).
 """

@@ -1,4 +1,4 @@
-"""Implements `CloudReader`: reads resources that no stack contains."""
+"""Implements `CloudReader`, which reads cloud resources that are in no stack."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ _METADATA_SERVICE = "169.254.169.254"  # of the machine that sloth runs on; it h
 
 @dataclass(frozen=True)
 class EngineReader(PluginApi):
-    """Reads from one cloud. Failures are LookupErrors."""
+    """Reads resources from one cloud through Pulumi. Failures raise LookupError."""
 
     cloud: Cloud
     engine: Engine
 
     def read(self, token: str, ids: Sequence[str]) -> dict[str, Mapping[str, Any]]:
-        """Return the properties of those of the resources that exist, by id."""
+        """Return the properties of the given resources, by ID. Resources that do not exist are omitted."""
         if not ids:
             return {}
         try:
@@ -48,7 +48,7 @@ class EngineReader(PluginApi):
         return self.read(token, ids[:middle]) | self.read(token, ids[middle:])
 
     def ask(self, question: Callable[[], Any]) -> Any:
-        """Call provider functions, in a further run of the engine."""
+        """Run `question`, which calls provider functions, in a separate Pulumi run."""
         try:
             return ask(self.engine, question)
         except (ConfigError, CredentialsError, MachinesError) as error:
@@ -59,11 +59,11 @@ class EngineReader(PluginApi):
         return self.engine.variables().get(name, os.environ.get(name, "")).strip()
 
     def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:
-        """Send a GET request, and parse the answer."""
+        """Send a GET request, and parse the JSON response."""
         return self._send(url, headers, None, ca_file)
 
     def post_form(self, url: str, form: Mapping[str, str]) -> Any:
-        """Send a form, and parse the answer."""
+        """Post a form, and parse the JSON response."""
         return self._send(url, {"Content-Type": "application/x-www-form-urlencoded"}, urlencode(form).encode(), None)
 
     def _send(self, url: str, headers: Mapping[str, str], body: bytes | None, ca_file: str | None) -> Any:

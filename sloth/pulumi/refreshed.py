@@ -1,4 +1,4 @@
-"""Applies the rule of `sloth.pulumi.kept` to a stack that refreshes in every run: that of a managed cluster or a DNS name."""
+"""Preserves values set outside sloth in a stack that refreshes on every run: that of a managed cluster or a DNS name."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.pulumi.stack import EngineStack
 
 
 def compare_refreshed(stack: EngineStack, declare: Callable[[], None], rules: DriftRules) -> tuple[Report, Adjustments]:
-    """Return the changes to what is sloth's, and the adjustments with which `up` keeps the rest. Raises SlothError."""
+    """Return the changes to sloth's own values, and the adjustments with which `up` keeps all others. Raises SlothError."""
     plain = Adjustments()
     report = stack.preview(declaring(declare, None, plain))
     correct_stored(stack, report, plain.marks)

@@ -1,4 +1,4 @@
-"""Lets a program refuse a spec. The SDK would pass on only a traceback, without the error's code and hint."""
+"""Lets a Pulumi program reject a spec with a ConfigError. The SDK would pass on only a traceback, without the code and hint."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.errors import ConfigError, Interrupted, SlothError
 
 @contextmanager
 def keeping_refusal(program: Callable[[], Any]) -> Iterator[Callable[[], Any]]:
-    """Yield the program to run. If it raises a ConfigError, that takes the place of the engine's failure."""
+    """Yield a wrapped `program` to run. If the program raises a ConfigError, that error replaces Pulumi's failure."""
     refusals: list[ConfigError] = []
 
     @contextmanager

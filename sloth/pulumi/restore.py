@@ -1,4 +1,4 @@
-"""The steps around `up` that undo changes which were made at the cloud."""
+"""Implements the steps before and after `pulumi up` that undo changes made directly at the cloud."""
 
 from __future__ import annotations
 
@@ -43,13 +43,13 @@ def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
 
 
 def update_state(task: Task, comparison: Comparison) -> None:
-    """Write the drift that will be restored into the state, so that the engine sees it. Raises SlothError."""
+    """Write the drift that will be undone into Pulumi's state, so that Pulumi sees the drift. Raises SlothError."""
     _announce(task, comparison)
     write_update(task.stack, comparison.update, comparison.adjustments.kept)
 
 
 def write_update(stack: EngineStack, update: StateUpdate, kept: KeptByName) -> None:
-    """Let the state learn these values of the cloud. Raises SlothError."""
+    """Write the cloud's values in `update` to Pulumi's state, by refresh or by patch. Raises SlothError."""
     stack.refresh(update.refresh)
     if not update.patch:
         return
@@ -69,7 +69,7 @@ def _patch(resource: dict[str, Any], values: Mapping[str, Any]) -> None:
 
 
 def _shape_like(stored: Any, live: Any) -> Any:
-    """Reduce a block to the keys of its stored input: what the cloud computes is no valid input."""
+    """Reduce a block to the keys of its stored input, because values that the cloud computes are not valid inputs."""
     if not (isinstance(stored, Mapping) and isinstance(live, Mapping)):
         return live
     notes = {key: value for key, value in stored.items() if key.startswith("__")}
@@ -89,13 +89,13 @@ def _announce(task: Task, comparison: Comparison) -> None:
 
 
 def list_unfinished_imports(stack: EngineStack) -> set[tuple[str, str]]:
-    """Return token and name of what an interrupted run has imported. Raises SlothError."""
+    """Return the token and name of each resource that an interrupted run has imported. Raises SlothError."""
     imported = filter(is_only_imported, stack.resources())
     return {(resource["type"], name_of(resource["urn"])) for resource in imported if not resource["type"].startswith("pulumi:")}
 
 
 def store_pinned(task: Task) -> None:
-    """Add the ignored properties that an import has left out of the inputs, where the engine looks. Raises SlothError."""
+    """Copy the ignored properties that an import omitted into the stored inputs, where Pulumi reads them. Raises SlothError."""
     pinned = task.cloud.drift_rules().pinned
 
     def lacks_input(resource: Mapping[str, Any]) -> bool:
@@ -110,7 +110,7 @@ def store_pinned(task: Task) -> None:
 
 
 def delete_added_rules(task: Task, rules: Sequence[AddedRule]) -> None:
-    """Import the rules into a stack of their own, and delete them with it. Raises SlothError."""
+    """Delete firewall rules that were added at the cloud, by importing them into a scratch stack. Raises SlothError."""
     if not rules:
         return
     _note(task, f"deleting firewall rules that were added at the cloud: {', '.join(rule.name for rule in rules)}")

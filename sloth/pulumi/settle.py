@@ -118,7 +118,7 @@ def _change(task: Task, comparison: Comparison, *, known: bool) -> tuple[bool, A
 
 
 def import_nodes(task: Task, nodes: Collection[str]) -> Answers:
-    """Import what exists of these nodes, and forget what does not. Changes only the state. Raises SlothError."""
+    """Import these nodes' existing resources, and drop their deleted ones. Changes only Pulumi's state. Raises SlothError."""
 
     def select(ids: Ids) -> Ids:
         return {key: ident for key, ident in ids.items() if task.node_of(key[1]) in nodes}
@@ -141,7 +141,7 @@ def import_nodes(task: Task, nodes: Collection[str]) -> Answers:
 
 
 def _find_lost_parts(task: Task, comparison: Comparison) -> Ids:
-    """Ask the plugin for existing parts that neither the survey nor `find_tagless` can find."""
+    """Ask the cloud plugin for existing resources that neither the survey nor the search for tagless resources can find."""
     find = task.cloud.drift_rules().lost_parts
     if find is None:
         return {}
@@ -153,7 +153,7 @@ def _find_lost_parts(task: Task, comparison: Comparison) -> Ids:
 
 
 def _refuse_moved_volumes(task: Task, strays: Ids) -> None:
-    """Refuse to import a volume that another server uses, as one that has outlasted an earlier node of this name."""
+    """Refuse to import a volume that another server uses, such as a volume left by an earlier node with the same name."""
     holder = task.cloud.drift_rules().holder
     keys = {(token, ident) for (token, _), ident in strays.items()}
     disks = [item for item in task.found if item.kind == "volume" and (item.token, item.id) in keys]
@@ -170,7 +170,7 @@ def _refuse_moved_volumes(task: Task, strays: Ids) -> None:
 
 
 def _finish_updates(task: Task, comparison: Comparison, done: Report) -> None:
-    """Apply what the engine's plugin has left out of an update."""
+    """Apply the changes that the Pulumi plugin has left out of an update."""
     partly = task.cloud.drift_rules().updated_partly
     if not any(change.action == "update" and change.token in partly for change in done.changes.values()):
         return
@@ -220,14 +220,14 @@ def _complete_imports(task: Task, comparison: Comparison) -> Comparison:
 
 
 def _sweep(task: Task) -> None:
-    """Remove a killed engine's lock if no operation would meet it."""
+    """Remove the locks of killed Pulumi processes, for a run in which no operation would run into them."""
     for who in task.stack.engine.sweep(task.stack.name):
         title = f"{task.cloud.name}: removed the lock of a dead run ({who})"
         task.stack.engine.emit(Event(kind="note", title=title))
 
 
 def _up(task: Task, wanted: Program, expected: Report) -> Report:
-    """Apply the changes. Results of interrupted operations are known from the survey.
+    """Run `pulumi up`, and clear the interrupted operations from the state, because the survey has shown their results.
 
     The engine reports such operations with every change, never in a plan, and does not forget them itself.
     """
@@ -241,7 +241,7 @@ def _up(task: Task, wanted: Program, expected: Report) -> Report:
 
 
 def strays_of(task: Task, report: Report) -> dict[tuple[str, str], str]:
-    """Resources to create that exist at the cloud already, from an interrupted run."""
+    """Return the IDs of the resources that the preview would create, but that an interrupted run has already created."""
     there = {(one.token, one.name): one.id for one in task.found if one.token}
     ids = {}
     for change in report.changes.values():
@@ -254,7 +254,7 @@ def strays_of(task: Task, report: Report) -> dict[tuple[str, str], str]:
 def find_tagless(
     stack: EngineStack, patterns: Mapping[str, str], report: Report, taking: Callable[[Ids], Program]
 ) -> dict[tuple[str, str], str]:
-    """Find existing resources without tags, from a killed engine or a lost answer.
+    """Find existing resources without tags, which a killed Pulumi process or a lost response has left out of the state.
 
     No survey lists them; a plan that imports one fails if it does not exist. One that depends on a missing resource cannot exist,
     so only a few are tried.
@@ -280,7 +280,7 @@ def find_tagless(
 
 
 def import_id(pattern: str, properties: Mapping[str, object]) -> str:
-    """The id for the import; "" if it is not known yet."""
+    """Format a resource's import ID from `pattern` and its `properties`. Return "" if the ID is not known yet."""
     try:
         ident = pattern.format_map({key: _word(value) for key, value in properties.items()})
     except (KeyError, IndexError):
@@ -289,7 +289,7 @@ def import_id(pattern: str, properties: Mapping[str, object]) -> str:
 
 
 class Word(str):
-    """A property in an id or a command, or a part of it: `/-1` is the last part between slashes."""
+    """A property value for an ID or command template. The format spec selects a part: `/-1` is the part after the last slash."""
 
     def __format__(self, spec: str) -> str:
         return self.split(spec[0])[int(spec[1:])] if spec and UNKNOWN not in self else str(self)
@@ -331,7 +331,10 @@ def guard(task: Task, report: Report) -> None:
 
 
 def _drops_balancer(task: Task, bad: Sequence[tuple[str, Change]], report: Report) -> bool:
-    """Whether the refused changes are the targets of a load balancer that has left the spec. They are named after nodes."""
+    """Return whether the refused changes only delete the targets of a load balancer that was removed from the spec.
+
+    The targets are named after nodes.
+    """
     members = {server.name for server in task.plan.servers if server.role == "control-plane"}
     are_targets = all(change.action == "delete" and node in members for node, change in bad)
     deletes_shared = any(change.action == "delete" and not task.node_of(change.name) for change in report.changes.values())
@@ -354,7 +357,7 @@ def in_words(change: Change) -> str:
 
 
 def _missing(task: Task, known: Collection[str]) -> frozenset[str]:
-    """Known servers that the survey does not list.
+    """Return the `known` servers that the survey does not list.
 
     Only those that this run can recreate: others have no user-data here and are left to another run.
     """

@@ -1,4 +1,4 @@
-"""Reads the sizes of servers and disks at a cloud, and keeps the engine from lowering them."""
+"""Reads the sizes of servers and disks at a cloud, and keeps Pulumi from reducing them."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ Live = Mapping[str, Mapping[str, Any]]  # logical name -> properties at the clou
 
 
 def list_parts(node: str, placement: Placement) -> dict[str, str]:
-    """Return the logical name of the resource that has each of a node's disks."""
+    """Map each of a node's disks to the logical name of the resource that holds the disk."""
     return {SYSTEM_DISK: node, **{volume["name"]: f"{node}-{volume['name']}" for volume in placement.get("volumes", ())}}
 
 
 def read_parts(
     parts: Iterable[str], state: Sequence[Mapping[str, Any]], found: Sequence[Found], cluster: str, reader: CloudReader
 ) -> Live:
-    """Read those of these servers and volumes that exist. Raises MachinesError."""
+    """Read the properties of the given servers and volumes, omitting those that do not exist. Raises MachinesError."""
     keys = {name_of(resource["urn"]): (resource["type"], resource["id"]) for resource in state if resource.get("id")}
     # The state lacks what an interrupted run has created.
     keys |= {item.node: (item.token, item.id) for item in found if item.kind == "server" and item.token and item.node not in keys}
@@ -45,7 +45,7 @@ def read_parts(
 
 
 def measure_node(sizing: Sizing, node: str, placement: Placement, live: Live) -> Measured:
-    """Pick a node's sizes from what `read_parts` has returned."""
+    """Extract a node's machine type and disk sizes from the `live` properties of its server and volumes."""
     disk_path = sizing.system_disk.path if sizing.system_disk else ""
     disks = {
         disk: int(_value_at(live[part], disk_path if disk == SYSTEM_DISK else sizing.volume) or 0)
@@ -57,7 +57,7 @@ def measure_node(sizing: Sizing, node: str, placement: Placement, live: Live) ->
 
 
 def count_as_drift(task: Task, report: Report) -> None:
-    """Make a larger disk or another machine type look like drift, which stays, whatever the state says.
+    """Treat a larger disk or a different machine type as drift that is not undone, regardless of Pulumi's state.
 
     The state has the cloud's size after an import, and a former one after a smaller increase in the spec. The engine would then
     replace the volume, or switch the server off.
@@ -83,7 +83,7 @@ def find_small_disks(task: Task, resources: Mapping[str, LiveResource]) -> dict[
 
 
 def grow_system_disks(task: Task, small: Mapping[str, LiveResource]) -> None:
-    """Enlarge the system disks that the engine's plugin cannot. Raises SlothError."""
+    """Enlarge the system disks that the Pulumi plugin cannot enlarge. Raises SlothError."""
     grow = task.cloud.drift_rules().grow_system_disk
     engine = task.stack.engine
     for server in task.plan.servers:

@@ -1,4 +1,4 @@
-"""Spans of the resources that Pulumi changes: type and name, never a property."""
+"""Records a tracing span for each resource that Pulumi changes. A span has the type and name, but never a property."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _UNCHANGED = ("same", "read", "refresh")
 
 
 class ResourceSpans:
-    """Takes the events of `pulumi.automation` in the SDK's thread, and puts spans below the span of its own creation."""
+    """Turns the events of `pulumi.automation` into spans, in the SDK's thread.
+
+    Their parent is the span that was current when this object was created.
+    """
 
     def __init__(self) -> None:
         self._context = copy_context()

@@ -32,7 +32,7 @@ class _RetiredKey:
 
 
 def list_retired_keys(record: Record | None, wanted: str) -> tuple[str, ...]:
-    """List the keys that `wanted` replaces. The saved record's own is among them if a rehearsal has made a new one."""
+    """List the SSH keys that `wanted` replaces. This includes the record's own key if a dry run has generated a new one."""
     keys = (*record.ssh_retired_public, record.ssh_public_key) if record else ()
     return tuple(key for key in keys if key not in ("", wanted))
 
@@ -73,7 +73,7 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
 
 
 def refuse_foreign_key(task: Task, report: Report) -> None:
-    """Refuse to create servers while the cloud has another key under the name of the cluster's. Raises MachinesError."""
+    """Raise MachinesError if servers would be created while the cloud has a different key under the cluster key's name."""
     new = sorted(task.wanted.difference(server_ids(task.found)))
     if not new:
         return
@@ -91,7 +91,10 @@ def refuse_foreign_key(task: Task, report: Report) -> None:
 
 
 def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
-    """Find a key that this record has replaced, or whose servers are lost. Others may be a newer record's, or a stranger's."""
+    """Find a key that this record has replaced, or whose servers are lost.
+
+    Any other key may belong to a newer record or to someone else.
+    """
     retired = [bare(line) for line in task.retired_ssh_keys]
     for urn, reading in report.readings.items():
         field = (task.cloud.ssh_keys or {}).get(reading.token)
@@ -106,7 +109,7 @@ def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
 
 
 def _is_left_over(task: Task, token: str, key_id: str, text: str) -> bool:
-    """Return whether another key of this cluster has outlived all servers, as that of an earlier restore of the same export."""
+    """Return whether a different key of this cluster has outlived all servers, as after an earlier restore of the same export."""
     is_ours = any((item.token, item.id) == (token, key_id) for item in task.found)
     has_servers = any(item.kind == "server" for item in task.found)
     return is_ours and not has_servers and bare(text) != bare(task.plan.ssh_public_key)

@@ -1,4 +1,4 @@
-"""One stack of the engine and its operations. All failures are SlothErrors."""
+"""Represents one Pulumi stack and its operations. All failures are raised as SlothErrors."""
 
 from __future__ import annotations
 
@@ -58,7 +58,9 @@ class EngineStack:
             return EngineStack(self.engine.scratch(), SCRATCH).of_nothing(program)
 
     def of_nothing(self, program: Program) -> Report:
-        """Resources that a program would create from nothing. For scratch stacks only, which are recreated if missing or damaged.
+        """Preview the resources that a program would create in an empty stack.
+
+        Use this only for scratch stacks, which are recreated if they are missing or damaged.
 
         Raises SlothError.
         """
@@ -103,8 +105,10 @@ class EngineStack:
         self._restore(deployment)
 
     def take_over(self, cloud: Cloud, found: Mapping[tuple[str, str], str], sealed: Mapping[str, Sequence[str]] = EMPTY) -> None:
-        """Import existing resources into the state: (token, logical name) -> id. The next `up` adds their dependencies. Skips
-        those that a list still shows after their deletion. Raises SlothError.
+        """Import existing resources into the state. `found` maps (token, logical name) to the ID.
+
+        The next `up` adds their dependencies. Resources that are still listed after their deletion are skipped. Raises
+        SlothError.
 
         A program cannot do this, because the state would briefly contain the cloud's values, including user-data, in plain text.
         Here the properties to encrypt are declared as secrets without a value: the engine takes the cloud's value and encrypts it
@@ -116,7 +120,7 @@ class EngineStack:
             remaining = {key: ident for key, ident in remaining.items() if key not in gone | imported}
 
     def absent(self, cloud: Cloud, found: Mapping[Name, str]) -> set[Name]:
-        """Return some of these resources that do not exist, if there are any. Changes no state. Raises SlothError."""
+        """Return at least one of these resources that does not exist, if there is any. Changes no state. Raises SlothError."""
         return EngineStack(self.engine.scratch(), SCRATCH)._import(cloud, found, EMPTY, "--preview-only")
 
     def _import(self, cloud: Cloud, found: Mapping[Name, str], sealed: Mapping[str, Sequence[str]], *options: str) -> set[Name]:
@@ -150,7 +154,7 @@ class EngineStack:
         return report
 
     def state(self) -> dict[str, Any]:
-        """The deployment in the state, with encrypted secrets; {} if the stack does not exist. Raises SlothError."""
+        """Return the stack's deployment, with encrypted secrets, or {} if the stack does not exist. Raises SlothError."""
         try:
             result = self._cli(["stack", "export"])
         except _NoStack:
@@ -162,12 +166,15 @@ class EngineStack:
         return [resource for resource in self.state().get("resources") or [] if resource.get("id")]
 
     def half_made(self) -> list[tuple[str, str, Mapping[str, Any]]]:
-        """Token, logical name and properties of resources that a killed engine was creating. Raises SlothError."""
+        """Return the token, logical name and inputs of each resource that a killed Pulumi process was creating.
+
+        Raises SlothError.
+        """
         pending = [each["resource"] for each in self.state().get("pending_operations") or [] if each["type"] == "creating"]
         return [(each["type"], name_of(each["urn"]), each.get("inputs") or {}) for each in pending]
 
     def forget_pending(self) -> int:
-        """Delete the notes about interrupted operations once their results are known; return their number."""
+        """Remove the interrupted operations from the state once their results are known, and return their number."""
         deployment = self.state()
         pending = deployment.pop("pending_operations", None) or []
         if pending:
@@ -175,7 +182,7 @@ class EngineStack:
         return len(pending)
 
     def take_back(self, tokens: Collection[str]) -> None:
-        """Delete incompletely created resources, which the engine would treat as complete. Raises SlothError."""
+        """Delete incompletely created resources, which Pulumi would treat as complete. Raises SlothError."""
         created = [change for change in self.failure.changes.values() if change.action == "create"]
         failed = {change.urn for change in created if change.token in tokens and change.name in self.failure.failed}
         half = [each["urn"] for each in self.state().get("resources") or [] if each["urn"] in failed] if failed else []
@@ -183,7 +190,7 @@ class EngineStack:
             self._run("deletion", lambda stack, take: stack.destroy(target=half, on_event=take, **self._how()))
 
     def spare(self, things: Collection[tuple[str, str]]) -> None:
-        """Make a deletion only forget these resources, which the cloud does not delete: (token, id). Raises SlothError."""
+        """Mark these (token, ID) pairs so that a deletion removes them only from the state, not the cloud. Raises SlothError."""
         deployment = self.state()
         keys = {(token, ident.lower()) for token, ident in things}
         mine = [each for each in deployment.get("resources") or [] if (each["type"], each.get("id", "").lower()) in keys]
@@ -216,20 +223,20 @@ class EngineStack:
             self._restore(deployment)
 
     def remove(self, *, force: bool = False) -> None:
-        """Delete the stack itself, which must be empty; `force` forgets what it has. Raises SlothError."""
+        """Delete the stack itself, which must be empty. With `force`, its resources are abandoned. Raises SlothError."""
         try:
             self._cli(["stack", "rm", "--yes", *(["--force"] if force else [])])
         except _NoStack:
             return
 
     def _restore(self, deployment: Mapping[str, Any]) -> None:
-        """Write a deployment back. Its secrets stay encrypted."""
+        """Write a deployment back to the stack's state. Its secrets stay encrypted."""
         with self._file({"version": 3, "deployment": deployment}) as path:
             self._cli(["stack", "import", "--file", path])
 
     @contextmanager
     def _file(self, content: Mapping[str, Any]) -> Iterator[str]:
-        """A temporary file in this folder for the CLI."""
+        """Write `content` to a temporary JSON file in the work directory, and yield the file's path for the CLI."""
         path = self.engine.work / f"{self.name}.import.json"
         prepare(self.engine)
         path.touch(mode=0o600)
@@ -290,7 +297,7 @@ class EngineStack:
                 raise translate(self.engine.cloud, verb, report.errors, str(failure), self.engine.faults)
 
     def _use_former_settings(self, output: str) -> bool:
-        """Switch to the settings that this error of an older stack asks for; return whether any changed."""
+        """Switch to the former settings that an older stack's error `output` calls for. Return whether any setting changed."""
         before = self.engine.environment
         for pattern, settings in self.engine.former_settings.items():
             if re.search(pattern, output, re.IGNORECASE):
@@ -338,7 +345,7 @@ class EngineStack:
 
 
 def camel(field: str) -> str:
-    """Convert `desired_status` to the engine's `desiredStatus`."""
+    """Convert `desired_status` to Pulumi's `desiredStatus`."""
     first, *rest = field.split("_")
     return first + "".join(map(str.capitalize, rest))
 

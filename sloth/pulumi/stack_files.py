@@ -1,4 +1,4 @@
-"""Copies the engine's state of one cluster between stores, without the engine.
+"""Copies one cluster's Pulumi state between stores, without running Pulumi.
 
 A stack is one file below `.pulumi/stacks/PROJECT/` (pulumi/pulumi, pkg/backend/diy/store.go). Its secrets stay encrypted with
 the record's `engine_key`, and the salt for that is in the file. `pulumi stack export` gives the same content, but needs the CLI,
@@ -28,14 +28,17 @@ def read_stacks(shelf: Shelf, project: str, below: str = "") -> dict[str, bytes]
 
 
 def has_had_stack(shelf: Shelf, project: str, stack: str, below: str = "") -> bool:
-    """Whether the store has this stack, or the copy that its deletion leaves."""
+    """Return whether the store has this stack, or the backup file that deleting the stack leaves."""
     return any(name.startswith(f"{stack}.json") for name in shelf.names(f"{below}.pulumi/stacks/{project}"))
 
 
 def write_stacks(
     shelf: Shelf, project: str, stacks: Mapping[str, bytes], below: str = "", *, overwrites: bool = False
 ) -> list[str]:
-    """Write the stacks that the store lacks or has in an older state (`overwrites`: in another). Return their names."""
+    """Write the stacks that the store lacks or has in an older version, and return their names.
+
+    With `overwrites`, any differing version is replaced.
+    """
     folder = f"{below}.pulumi/stacks/{project}"
     present = read_stacks(shelf, project, below)
     rivals = {name: [other for other in present if other.partition(".")[0] == name.partition(".")[0]] for name in stacks}
@@ -53,7 +56,7 @@ def write_stacks(
 
 
 def _is_newer(stack: bytes, other: bytes) -> bool:
-    """False if that cannot be told, as with zstd."""
+    """Return whether `stack` was saved later than `other`, or False if that cannot be determined, as with zstd."""
     try:
         return _read_time(stack) > _read_time(other)
     except (ValueError, KeyError, TypeError, OSError, EOFError, zlib.error):

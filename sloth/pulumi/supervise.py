@@ -1,4 +1,4 @@
-"""Runs work on several stacks in parallel, and handles Ctrl-C and engines that hang."""
+"""Runs work on several stacks in parallel, and handles Ctrl-C and Pulumi processes that hang."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LAST = 20.0  # seconds that the engine gets to stop after the second interrupt
 
 
 class Interruptible(Protocol):
-    """The operations on the engine's command that this module needs."""
+    """The operations on the Pulumi command runner that this module needs."""
 
     def interrupt(self) -> None:
         """Ask every running CLI to stop."""
@@ -29,14 +29,14 @@ class Interruptible(Protocol):
 
 
 class Pulse:
-    """Time of the engine's last output. It prints nothing while a plugin waits, which may take `longest_wait` seconds."""
+    """Tracks the time of Pulumi's last output. Pulumi prints nothing while a plugin waits, for up to `longest_wait` seconds."""
 
     def __init__(self, longest_wait: float = LONGEST_WAIT) -> None:
         self.longest_wait = longest_wait
         self._at = time.monotonic()
 
     def beat(self) -> None:
-        """Record output."""
+        """Record that Pulumi has just printed output."""
         self._at = time.monotonic()
 
     @property

@@ -1,4 +1,4 @@
-"""Servers that are switched off at a cloud whose engine cannot start them."""
+"""Handles servers that are switched off at a cloud whose Pulumi plugin cannot start them."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from sloth.pulumi.settle import Word
 
 
 def with_start_hint(cloud: Cloud, machine: Machine) -> Machine:
-    """Say how the user starts the server, if nobody else can."""
+    """Return the machine with a hint on how to start it, if it is stopped and only the user can start it."""
     return machine if machine.running or cloud.starts else replace(machine, start_hint=_advise(cloud, [machine]))
 
 
 def refuse_off(cloud: Cloud, off: Sequence[Machine]) -> None:
-    """Refuse early, because nobody could wait for these servers. Raises MachinesError."""
+    """Raise MachinesError if there are stopped servers. This fails early, because waiting for those servers would be futile."""
     if off:
         raise MachinesError(
             "cloud/switched-off",

@@ -1,4 +1,4 @@
-"""Refuses to build where others have the cluster's names."""
+"""Refuses to create resources if foreign resources already have the cluster's names."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.model.ownership import Owners, describe
 
 
 def refuse_taken_names(cloud: str, cluster: str, owners: Owners, new: Collection[str]) -> None:
-    """Raise StateError if others have the cluster's name, or the names of parts of the `new` nodes."""
+    """Raise StateError if foreign resources have the cluster's name, or the names of the `new` nodes' resources."""
     # What cannot have a tag would pass for the new node's own from now on.
     taken = [item for item in owners.namesakes if owners.name_is_taken or (item.cluster_id is None and item.node in new)]
     if taken:

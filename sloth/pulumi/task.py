@@ -1,4 +1,4 @@
-"""One stack with its plan, and which node each of its resources belongs to."""
+"""Pairs one stack with its plan, and determines which node each of the stack's resources belongs to."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Task:
 
     @property
     def folder(self) -> Path:
-        """Folder of the stack's note."""
+        """The directory that holds the stack's success marker."""
         return self.stack.engine.work
 
     def digest(self) -> str:
@@ -61,7 +61,7 @@ class Task:
 
 
 def node_of(name: str, nodes: frozenset[str] | set[str]) -> str:
-    """Node that a resource belongs to (its server, or `NODE-part`); "" if it is shared."""
+    """Return the node that the resource `name` (`NODE` or `NODE-part`) belongs to, or "" if the resource is shared."""
     if name in nodes:
         return name
     owners = [node for node in nodes if name.startswith(f"{node}-")]

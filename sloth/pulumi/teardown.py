@@ -1,4 +1,4 @@
-"""Deletes a cluster's resources at one cloud: those in its stacks, and those of its own that no stack has."""
+"""Deletes a cluster's resources at one cloud, including the cluster's resources that are in no stack."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ def delete_by_import(
     destroy: Callable[[], object],
     sealed: Mapping[str, Sequence[str]] = EMPTY,
 ) -> None:
-    """Import resources into a stack of their own and `destroy` it, kind by kind. Raises SlothError."""
+    """Import the resources into a scratch stack and call `destroy`, one kind at a time. Raises SlothError."""
     batches = map(import_ids, _in_deletion_order(cloud, items))
     import_and_destroy(stack, batches, partial(stack.take_over, cloud, sealed=sealed), destroy)
 
 
 def _in_deletion_order(cloud: Cloud, items: Sequence[Found]) -> list[list[Found]]:
-    """Group resources by kind, users first. Outside the state, nothing records what depends on what."""
+    """Group resources by kind, with dependent kinds first. Outside Pulumi's state, nothing records their dependencies."""
     batches: dict[int, list[Found]] = {}
     for item in items:
         rank = _LAST if item.reusable or item.token in cloud.clinging else _RANKS.get(item.kind, 1)
@@ -60,7 +60,7 @@ class Teardown:
     stack: Callable[[str], EngineStack]
 
     def delete_all(self) -> None:
-        """Delete all that is provably the cluster's, except what the servers of others need."""
+        """Delete all resources that provably belong to the cluster, except those that foreign servers need."""
         owners = self.inventory.verified()
         self.inventory.save_doubts()
         stacks = self.inventory.stacks()
@@ -84,25 +84,25 @@ class Teardown:
                 self._note(f"{item.kind} {item.name} was kept: it {item.stays}")
 
     def spare(self, items: Sequence[Found]) -> None:
-        """Make the next deletion in a stack only forget these resources."""
+        """Make the next deletion remove these resources only from Pulumi's state, and leave them at the cloud."""
         if items:
             for stack in self.inventory.stacks():
                 stack.spare({(item.token, item.id) for item in items})
 
     def report_kept(self, items: Sequence[Found]) -> None:
-        """Name what stays although its node goes."""
+        """Report the resources that are kept although their node is deleted."""
         for item in items:
             self.engine.emit(Event(kind="note", title=f"{describe(item, self.cloud.name)} was kept"))
 
     def report_left(self, owners: Owners) -> None:
-        """Name what stays although the last node at this cloud has gone."""
+        """Report the resources that remain although the last node at this cloud was deleted."""
         self.report_kept(owners.unproven)
         if owners.obstacles:
             lines = [*describe_obstacles(owners, self.cloud.name), *describe_in_use(owners, self.cloud.name)]
             self.engine.emit(Event(kind="warning", title="\n".join(lines)))
 
     def delete_strays(self, items: Sequence[Found]) -> None:
-        """Import resources that no stack has into a separate one, and delete them with it. Parts go with their whole."""
+        """Delete resources that are in no stack by importing them into a scratch stack. Parts are deleted with their parent."""
         self._delete_wholes([item for item in items if item.token and item.token not in self.cloud.tagless])
 
     def _delete_wholes(self, wholes: Sequence[Found]) -> None:
@@ -114,7 +114,7 @@ class Teardown:
         delete_by_import(stack, self.cloud, wholes, partial(self._destroy, [stack]))
 
     def _empty_stacks(self, stacks: Sequence[EngineStack], owners: Owners) -> list[Found]:
-        """Delete what the stacks have; return what had to be put off."""
+        """Delete the resources in the stacks, and return the resources whose deletion had to be postponed."""
         created = self.inventory.created()
         strays = [item for item in owners.deletable if key_of(item) not in created]
         # A controller's firewall holds the network, and may itself be held by the firewall of the nodes.
@@ -132,7 +132,10 @@ class Teardown:
         return later
 
     def _list_unshared(self, stack: EngineStack, owners: Owners) -> set[str]:
-        """List the URNs of all that no obstacle needs. Rules and routes are in no survey, and stay with their network."""
+        """List the URNs of the resources that no foreign server needs.
+
+        Rules and routes are in no survey, and stay with their network.
+        """
         of_nodes = [item for item in (*owners.others, *self.inventory.list_unmarked()) if item.node]
         going = set(map(key_of, [*owners.deletable, *of_nodes])) - set(map(key_of, owners.in_use))
         return {resource["urn"] for resource in stack.resources() if (resource["type"], resource["id"].lower()) in going}
@@ -144,7 +147,7 @@ class Teardown:
         supervise(jobs, self.engine.command, self.stop, title="delete", pulse=self.engine.pulse)
 
     def _name_obstacles(self, error: MachinesError) -> None:
-        """Raise an error that names what may block the deletion, if the survey has anything."""
+        """Raise an error that names the resources that may block the deletion, if the survey shows any."""
         self.inventory.reset()
         owners = self.inventory.verified()
         obstacles = [item for item in owners.unproven if item.parent and item.kind != "volume"]

@@ -1,4 +1,4 @@
-"""The engine's command line: its version, location and installation. Its own installer is never used."""
+"""Defines the Pulumi CLI's version, location and download sources. Pulumi's own installer is never used."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SOURCE = Path(__file__).parent / "source"
 
 
 def need() -> Need:
-    """The pinned CLI with all ways to get it. The linker flag is required: without it the SDK refuses the version."""
+    """Describe the pinned CLI as an artifact with all its sources. Without the linker flag, the SDK refuses the version."""
     system, arch = this_machine()
     return Need(
         name="pulumi",
@@ -38,12 +38,12 @@ def need() -> Need:
 
 
 def pinned(cache_dir: Path) -> Path:
-    """Path of the pinned CLI after its installation."""
+    """Return the path at which the pinned CLI is installed."""
     return cache_dir / "engine" / f"pulumi-{VERSION}"
 
 
 def find(cache_dir: Path) -> tuple[str, str]:
-    """Path and version of the CLI: the pinned one, else a recent one in PATH. Raises MachinesError."""
+    """Return the path and version of the pinned CLI, or else of a recent CLI in PATH. Raises MachinesError."""
     if (path := pinned(cache_dir)).is_file():
         return str(path), VERSION
     if path_of := shutil.which("pulumi"):
@@ -59,7 +59,7 @@ def find(cache_dir: Path) -> tuple[str, str]:
 
 @cache
 def version_of(path: str) -> str:
-    """Version reported by the program (`v3.259.0`), "" if none."""
+    """Return the version that the program at `path` reports (`v3.259.0`), or "" if it reports none."""
     environment = {**os.environ, "PULUMI_SKIP_UPDATE_CHECK": "true"}  # else it calls api.pulumi.com
     try:
         done = subprocess.run([path, "version"], env=environment, capture_output=True, text=True, check=False, timeout=30)

@@ -1,4 +1,4 @@
-"""Finds the servers and volumes that the state has and a survey does not: a list lags, or somebody took them over."""
+"""Finds the servers and volumes that are in Pulumi's state but not in the survey, because a list lags or someone took them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from sloth.pulumi.task import node_of
 
 
 def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
-    """Read servers and volumes among these of the state. A volume that has lost its name or tags is no longer the cluster's."""
+    """Read the servers and volumes among these state `resources` from the cloud, and yield those that exist.
+
+    A volume that has lost its name or tags no longer belongs to the cluster.
+    """
     nodes = _map_volumes(record, cloud)
     nodes |= {node: node for node in record.placements(cloud) if record.node(node).host_keys}
     for resource in resources:
@@ -62,7 +65,7 @@ def _map_volumes(record: Record, cloud: str) -> dict[str, str]:
 def find_moved(
     disks: Sequence[Found], ours: Iterable[Found], state: Sequence[Mapping[str, Any]], holder: str, reader: CloudReader
 ) -> list[Found]:
-    """Return those of the volumes that somebody has attached to another server; all if they cannot be read."""
+    """Return the volumes that someone has attached to another server, or all `disks` if they cannot be read."""
     try:
         live = reader.read(disks[0].token, [disk.id for disk in disks])
     except LookupError:
@@ -79,12 +82,12 @@ def find_moved(
 
 
 def server_ids(ours: Iterable[Found]) -> dict[str, str]:
-    """Map each node to its server, which the state lacks if the cloud's answer was lost."""
+    """Map each node to its server's ID in the survey. Pulumi's state lacks that ID if the cloud's response was lost."""
     return {item.node: item.id for item in ours if item.kind == "server"}
 
 
 def was_moved(stored: Mapping[str, Any], live: Mapping[str, Any], *, holder: str, server: str | None) -> bool:
-    """Whether a volume's property `holder` names another server than its node's."""
+    """Return whether the volume's property `holder` names a server other than its node's `server`."""
     new = _read_holders(live, holder) - _read_holders(stored, holder)
     return any(ident != server and not ident.endswith(f"/{server}") for ident in new)  # Google gives links
 

@@ -1,4 +1,7 @@
-"""Finds firewall rules that a killed engine has created. No survey lists them, and an existing network would keep them."""
+"""Finds firewall rules that a killed Pulumi process has created.
+
+No survey lists them, and an existing network would keep them.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from sloth.pulumi.stack import EngineStack
 
 
 def find_unrecorded_rules(cloud: Cloud, stack: EngineStack) -> list[Found]:
-    """List the rules whose creation the state has begun, and that exist as declared. Raises MachinesError."""
+    """List the firewall rules whose creation is pending in Pulumi's state, and that exist as declared. Raises MachinesError."""
     patterns = {token: pattern for token, pattern in cloud.tagless.items() if token.endswith(":Firewall")}
     found = []
     for token, name, declared in stack.half_made() if patterns else ():

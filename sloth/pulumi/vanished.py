@@ -1,4 +1,4 @@
-"""Deletes a stack of which some resources are gone already: by hand, or by a run that was killed."""
+"""Destroys a stack in which some resources were already deleted, either by hand or by a run that was killed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.pulumi.stack import EngineStack
 
 
 def destroy_remaining(stack: EngineStack, only: Collection[str] | None = None) -> None:
-    """Delete all that the stack has, or `only` these URNs with their dependents. Raises SlothError.
+    """Delete all resources of the stack, or `only` these URNs with their dependents. Raises SlothError.
 
     Many plugins fail at what is gone, so forget that and repeat.
     """
@@ -35,7 +35,10 @@ def destroy_remaining(stack: EngineStack, only: Collection[str] | None = None) -
 
 
 def _find_gone(stack: EngineStack) -> set[tuple[str, str]]:
-    """Return token and id of what the failed deletion did not find, or a read does not. Some plugins crash at either."""
+    """Return the token and ID of each resource that the failed deletion or a refresh did not find.
+
+    Both are checked, because some plugins crash at one or the other.
+    """
     faults = {name: classify(text, stack.engine.faults) for name, text in stack.failure.failed.items()}
     names = {name for name, fault in faults.items() if fault and fault.kind == "not-found"}
     with suppress(ConfigError, MachinesError):

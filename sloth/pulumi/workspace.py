@@ -1,4 +1,4 @@
-"""How the engine runs for one cluster at one cloud: its settings, environment and working directory."""
+"""Defines the settings, environment and working directory with which Pulumi runs for one cluster at one cloud."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PARALLEL = 64  # resource operations at once in one stack: most of them only wai
 
 @dataclass(frozen=True, kw_only=True)
 class Engine:
-    """Settings to run the engine for one cluster at one cloud."""
+    """The settings for running Pulumi for one cluster at one cloud."""
 
     cloud: str
     project: str
@@ -48,13 +48,13 @@ class Engine:
     find_prices: Callable[[Wanted], PriceList] = lambda wanted: PriceList()
 
     def scratch(self) -> Engine:
-        """The same engine with a separate state that is always empty: for queries, and plans of new stacks."""
+        """Return the same settings with a separate state that is always empty, for queries and for previews of new stacks."""
         work = self.work / "scratch"
         state = private(work / "state")
         return replace(self, work=work, backend=f"file://{state}", passphrase=SCRATCH_KEY)
 
     def variables(self) -> dict[str, str]:
-        """Environment of the CLI. Secrets are passed only here."""
+        """Return the environment variables for the CLI. Secrets are passed only this way."""
         given = {key: value.reveal() if isinstance(value, Secret) else value for key, value in self.environment.items()}
         return {
             "PULUMI_BACKEND_URL": _durable(self.backend),
@@ -73,8 +73,10 @@ class Engine:
 
 
 def _durable(url: str) -> str:
-    """Store local state without attribute sidecars, which are not replaced atomically: an engine killed while writing one
-    leaves a state that it cannot read (gocloud.dev, blob/fileblob/attrs.go).
+    """Return a backend URL that stores local state without attribute files.
+
+    Those files are not replaced atomically, so Pulumi cannot read its state if it was killed while writing one (gocloud.dev,
+    blob/fileblob/attrs.go).
     """
     return f"{url}{'&' if '?' in url else '?'}metadata=skip" if url.startswith("file://") else url
 

@@ -1,4 +1,4 @@
-"""What a run says about addons and bundled components before it changes anything."""
+"""Collects the warnings about addons and bundled components that a run shows before it changes anything."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from sloth.model.spec import AddonSpec
 
 
 def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]] = tuple) -> None:
-    """Folders, charts and values files next to the spec. Raises ConfigError, ManyErrors.
+    """Check that the addons' directories, charts and values files exist next to the spec. Raises ConfigError or ManyErrors.
 
     A chart `A/B` that is no folder needs its version, unless it is `installed`: then it keeps the one that it has.
     """

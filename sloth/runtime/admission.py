@@ -1,4 +1,4 @@
-"""Admits this machine's present address at the clouds before a command changes a cluster, where `spec.access` says `auto`.
+"""Allows this machine's address in the cloud firewalls before a command changes a cluster, if `spec.access` has `auto`.
 
 docs/decisions/0066-add-then-remove.md has the reasons.
 """
@@ -31,7 +31,10 @@ _DISPLACED = "another computer may have taken this machine's place in the cloud'
 
 
 def admit_operator(context: OpenRun) -> None:
-    """Replace the address that `auto` stood for. A failure is a warning: the command may get in all the same."""
+    """Update the firewalls if the address that `auto` stands for has changed.
+
+    A failure is only a warning, because the command may still get through.
+    """
     lookup.forget()  # a server or a watch runs for weeks
     if not context.record.founded or own_node():  # a node's address must not replace the operator's
         return
@@ -43,7 +46,7 @@ def admit_operator(context: OpenRun) -> None:
 
 
 def readmit_operator(context: OpenRun, record: Record) -> bool:
-    """Admit the address that the run's first `record` has as admitted, since another computer may have replaced it.
+    """Allow again the address that the run's initial `record` lists as allowed, because another computer may have replaced it.
 
     Returns whether a cloud lets it in now. It saves no record: a phase may be running.
     """
@@ -71,7 +74,7 @@ def _warn_of_failure(context: OpenRun) -> Iterator[None]:
 
 
 def remember_admitted(context: OpenRun) -> None:
-    """Record the address with which a whole `up` has set the firewalls."""
+    """Record the address with which a complete `up` has configured the firewalls."""
     if context.rehearsal or not _has_auto(context.loaded.spec):
         return
     for name in _list_providers(context.record):
@@ -140,7 +143,7 @@ def _admit_at_service(context: OpenRun) -> None:
 
 
 def _find_applied_spec(context: OpenRun, provider: str, here: str) -> ClusterSpec:
-    """Return the spec of the last `up`, with `auto` resolved, so that no edit takes effect by the way."""
+    """Return the spec of the last `up`, with `auto` resolved, so that no edit of the spec is applied as a side effect."""
     from sloth.config.load import from_document
 
     wanted = context.loaded.spec
@@ -163,7 +166,7 @@ def may_be_shut_out(spec: ClusterSpec, record: Record) -> bool:
 
 
 def describe_move(spec: ClusterSpec, record: Record) -> str:
-    """Say that the clouds admit another address than this machine's; "" if they do not, or nobody can tell."""
+    """Describe that the clouds allow a different address than this machine's. Return "" if they do not, or if that is unknown."""
     lookup.forget()
     here, admitted = _find_own_address(spec, record), _list_admitted(spec, record)
     if not here or admitted == [here]:
@@ -172,7 +175,10 @@ def describe_move(spec: ClusterSpec, record: Record) -> str:
 
 
 def explain_move(errors: Sequence[SlothError], spec: ClusterSpec, record: Record, *, is_unconfirmed: bool = True) -> None:
-    """Name the new address in the errors that it explains. `is_unconfirmed`: only the record says who is admitted."""
+    """Add this machine's new address to the connection errors that it explains.
+
+    `is_unconfirmed` means that only the record shows which address is allowed.
+    """
     shut_out = [error for error in errors if error.code in _SHUT_OUT]
     moved = describe_move(spec, record) if shut_out else ""
     for error in shut_out:
@@ -184,7 +190,7 @@ def explain_move(errors: Sequence[SlothError], spec: ClusterSpec, record: Record
 
 
 def warn_of_move(context: OpenRun) -> None:
-    """Name the firewall after a command that has reported nodes as silent, and has ended without an error."""
+    """Warn about the firewall after a command that has reported unreachable nodes but ended without an error."""
     if not context.transport.has_failed:
         return
     if moved := describe_move(context.loaded.spec, context.record):
@@ -194,20 +200,20 @@ def warn_of_move(context: OpenRun) -> None:
 
 
 def is_admission_unconfirmed(context: OpenRun) -> bool:
-    """Return whether a run has reached no node, and has not asked the cloud why, because it only reads."""
+    """Return whether the run has reached no node and, because it is read-only, has not checked the cloud's firewall."""
     only_reads = context.adapters.state is not context.guard.state
     return only_reads and not context.transport.round_trips
 
 
 def _list_admitted(spec: ClusterSpec, record: Record) -> list[str]:
-    """List the addresses that `auto` stands for in the record; none on a node, which comes in through the mesh."""
+    """List the recorded addresses that `auto` stands for. The list is empty on a node, which connects through the mesh."""
     if not _has_auto(spec) or own_node():
         return []
     return sorted({admitted_at(record, name) for name in _list_providers(record)} - {""})
 
 
 def _find_own_address(spec: ClusterSpec, record: Record) -> str:
-    """Look this machine's address up if the record has one to compare it with; else, or if that fails, return ""."""
+    """Return this machine's public address, or "" if the lookup fails or the record has no address to compare it with."""
     try:
         return lookup.public_address() if _list_admitted(spec, record) else ""
     except ConfigError:

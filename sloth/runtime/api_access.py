@@ -31,7 +31,7 @@ _KUBE = Command("kube", READING, needs_distribution=False)
 
 
 def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
-    """Record and administrator's kubeconfig of the selected cluster. Raises UsageError, StateError."""
+    """Return the record and the administrator's kubeconfig of the selected cluster. Raises UsageError or StateError."""
     name = cluster_name(options)
     record = state_of(options, name).load()
     if not (options.cluster or (record and record.founded)):
@@ -59,7 +59,7 @@ def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
 def connection(
     options: Options, *, via_ssh: bool = False, namespace: str = "", tell: Callable[[str], None] | None = None
 ) -> Connection:
-    """The cluster as administrator. `via_ssh`: do not try a direct connection.
+    """Return an administrator's connection to the cluster. With `via_ssh`, no direct connection is tried.
 
     A fallback is reported to `tell`, else to `options.user`. Raises UsageError, StateError, KubernetesError.
     """
@@ -113,7 +113,7 @@ def _explain_move(error: SlothError, options: Options, record: Record) -> None:
 
 
 def ways_in(options: Options) -> list[ApiEndpoint]:
-    """Running control-plane nodes according to their providers. Raises SlothError."""
+    """Return the API endpoints of the control-plane nodes that their providers report as running. Raises SlothError."""
     from sloth.phases.survey import Survey
     from sloth.runtime.context import run_context
 

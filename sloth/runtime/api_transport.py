@@ -1,4 +1,4 @@
-"""The Kubernetes API for phases: sloth's own client, over one SSH connection to a control-plane node, or directly."""
+"""Gives phases access to the Kubernetes API with sloth's own client, through SSH to a control-plane node or directly."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class KubeSession:
 
 
 class CheckBeforeRequest:
-    """An observer that calls something before each request; what that raises keeps the request from being sent."""
+    """An observer that calls a check before each request. If the check raises an error, the request is not sent."""
 
     def __init__(self, check: Callable[[], None]) -> None:
         self._check = check
@@ -73,7 +73,7 @@ class KubeTransport:
         logs_for: Options | None = None,
         renew: Callable[[Secret], Secret] = lambda kubeconfig: kubeconfig,
     ) -> None:
-        """With `logs_for`, writes go to the audit log in the data directory of these options.
+        """Configure the sessions. With `logs_for`, writes go to the audit log in the data directory of these options.
 
         `renew` replaces a kubeconfig that has expired.
         """
@@ -88,7 +88,7 @@ class KubeTransport:
         dry_run: bool = False,
         check: Callable[[], None] = lambda: None,
     ) -> ApiSession:
-        """A session that connects with its first request. Raises KubernetesError: the kubeconfig is not usable."""
+        """Return a session that connects on its first request. Raises KubernetesError if the kubeconfig is unusable."""
         from sloth.kube import Client
         from sloth.kube.http_sync import READ
         from sloth.kube.kubeconfig import merge, read
@@ -113,7 +113,9 @@ class KubeTransport:
 
 
 def renew_if_expired(kubeconfig: Secret, open_run: Callable[..., AbstractContextManager[Any]]) -> Secret:
-    """Return the state's kubeconfig, or a new one from a control-plane node. Only `sloth up` saves one. Raises SlothError.
+    """Return the state's kubeconfig or, if it has expired, a new one from a control-plane node.
+
+    Only `sloth up` saves a new kubeconfig. Raises SlothError.
 
     `open_run` is `run_context` with its options and spec.
     """

@@ -49,12 +49,12 @@ class _Query(Generic[T]):
 
 
 def reach_api(context: RunContext) -> Phase:
-    """Return the phase that must precede work with the API."""
+    """Return the phase that connects to the cluster, which must run before any API request."""
     return Reach() if context.is_managed else Connect(context.tools.login_for, rotate=False)
 
 
 def query_api(context: RunContext, cluster: Cluster, title: str, read: Callable[[Client], T]) -> T | SlothError:
-    """Return what `read` returns, or why it failed. Raises Interrupted."""
+    """Call `read` with an API client, and return its result, or the SlothError that occurred. Raises Interrupted."""
     query = _Query(title, read)
     try:
         context.attempt([reach_api(context), query], cluster)
@@ -66,7 +66,7 @@ def query_api(context: RunContext, cluster: Cluster, title: str, read: Callable[
 
 
 def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[str, object]) -> dict[str, Observation]:
-    """Observe the entries of `list_observed`. `shared` has the tallies of the last maintenance run. Raises Interrupted."""
+    """Observe the cluster's applications. `shared` has the request counters of the last maintenance run. Raises Interrupted."""
     entries = list_observed(cluster.spec, cluster.record)
     path = cache_dir() / "requests" / f"{cluster.spec.name}.json"
     known: list[tuple[str, Tally]] = []

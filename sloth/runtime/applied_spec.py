@@ -1,4 +1,4 @@
-"""Which spec the nodes have: builds it for commands other than `up`, and records what a run has applied."""
+"""Tracks the spec that was applied to the nodes: builds it for commands other than `up`, and records what a run has applied."""
 
 from __future__ import annotations
 
@@ -26,14 +26,17 @@ Document = Mapping[str, Any]
 
 
 def find_applied(options: Options) -> Loaded:
-    """Return the spec for a command that writes nodes, and must apply no edit of the file. Raises SlothError."""
+    """Return the applied spec, for a command that changes nodes but must not apply edits of the spec file. Raises SlothError."""
     loaded = known_spec(options)
     record = peek_record(options, loaded.spec.name)
     return load_applied(loaded, record) if record and record.founded else loaded
 
 
 def find_with_members(options: Options) -> Loaded:
-    """Return the spec with the hosts that have left it and are still nodes, for commands that look at them. Raises SlothError."""
+    """Return the spec plus the hosts that were removed from it but are still nodes, for commands that inspect them.
+
+    Raises SlothError.
+    """
     loaded = known_spec(options)
     has_hosts = any(pool.hosts for pool in loaded.spec.pools)
     record = peek_record(options, loaded.spec.name) if has_hosts else None
@@ -49,7 +52,7 @@ def find_with_members(options: Options) -> Loaded:
 
 
 def load_applied(loaded: Loaded, record: Record) -> Loaded:
-    """Return the spec that the nodes have, with what the file says about how to reach them. Raises ConfigError."""
+    """Return the spec that was applied to the nodes, with the spec file's settings for reaching them. Raises ConfigError."""
     applied, written = record.nodes_document, loaded.raw["spec"]
     if not applied or applied == dict(loaded.raw):
         return loaded
@@ -68,7 +71,7 @@ def load_applied(loaded: Loaded, record: Record) -> Loaded:
 
 
 def _merge_pools(applied: list[Document], written: list[Document], record: Record) -> list[Document]:
-    """Take the hosts of recorded nodes from the file, and the pools that a run has only begun to create."""
+    """Return the applied pools, plus the spec file's hosts of recorded nodes and the pools that a run has begun to create."""
     pools = {pool["name"]: pool for pool in applied}
     nodes = {*(lease.name for lease in record.leases), *(record.goal.add if record.goal else ())}
     for pool in written:
@@ -83,7 +86,7 @@ def _merge_pools(applied: list[Document], written: list[Document], record: Recor
 
 
 def with_addons_of(document: Document, source: Document, names: Collection[str] = ()) -> dict[str, Any]:
-    """Return the document with these addons as `source` has them; without names, with all."""
+    """Return `document` with the named addons taken from `source`, or with all addons of `source` if `names` is empty."""
     addons = source["spec"].get("addons", [])
     if names:
         new, old = index_addons(source), index_addons(document)
@@ -93,7 +96,7 @@ def with_addons_of(document: Document, source: Document, names: Collection[str] 
 
 
 def select_upgraded(raw: Document, record: Record) -> dict[str, Any]:
-    """Return what an upgrade applies of a spec: the settings of nodes, but no other nodes, addons, mesh or rounds."""
+    """Return the spec that an upgrade applies: new node settings, but the applied nodes, addons, mesh and maintenance runs."""
     applied = record.nodes_document.get("spec", raw["spec"])
     written = {pool["name"]: pool for pool in raw["spec"]["pools"]}
     pools = [{**written.get(pool["name"], pool), **_select(pool, "count", "hosts")} for pool in applied["pools"]]
@@ -102,7 +105,7 @@ def select_upgraded(raw: Document, record: Record) -> dict[str, Any]:
 
 
 def with_runtimes_of(document: Document, source: Document) -> dict[str, Any]:
-    """Return the document with containerd and runc as `source` names them."""
+    """Return `document` with the containerd and runc settings taken from `source`."""
     kubernetes = _replace_keys(document["spec"].get("kubernetes", {}), source["spec"].get("kubernetes", {}), *RUNTIMES)
     return {**document, "spec": {**document["spec"], "kubernetes": kubernetes}}
 
@@ -167,7 +170,7 @@ def with_applied_addons(record: Record, loaded: Loaded, names: Collection[str]) 
 
 
 def with_applied_labels(record: Record, loaded: Loaded) -> Record:
-    """Return the record after a run that has set all labels and taints, which the autoscaler would else take off again."""
+    """Return the record after a run that has set all labels and taints, which the autoscaler would otherwise remove again."""
     applied, written = record.document.get("spec"), loaded.raw["spec"]
     if not applied:
         return record

@@ -1,4 +1,4 @@
-"""Which architectures a cluster needs artifacts for, as far as that is known before a cloud or a node is asked."""
+"""Determines the CPU architectures for which a cluster needs artifacts, as far as known without querying a cloud or a node."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from sloth.model.spec import ClusterSpec
 
 
 def expected_architectures(spec: ClusterSpec, record: Record | None = None) -> tuple[str, ...]:
-    """Those of the cluster's members, then what providers expect of new pools. Empty if only the hosts can tell."""
+    """Return the architectures of the joined nodes, followed by those that providers expect for new pools.
+
+    The result is empty if only the hosts can tell.
+    """
     record = record or Record(cluster=spec.name)
     members = [lease for lease in record.leases if record.node(lease.name).joined]
     new = [pool for pool in spec.pools if (pool.count or pool.hosts) and pool.name not in {lease.pool for lease in members}]

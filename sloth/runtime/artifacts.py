@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 
 def deliver_versions(loaded: Loaded, command: Command, emit: Emit, record: Record | None = None) -> Mapping[str, Delivery]:
-    """Artifacts by version: the cluster's, and the target of an unfinished upgrade.
+    """Return the artifacts for the cluster's version and for the target of an unfinished upgrade, by version.
 
     A command that does not fetch gets placeholders for what is missing.
     """
@@ -81,7 +81,7 @@ def deliver(
     record: Record | None = None,
     etcd: str = "",
 ) -> Delivery:
-    """Artifacts for nodes of that exact version. `beside`: versions whose pins in sloth.lock stay too.
+    """Return the artifacts for nodes of exactly this `version`. The versions in `beside` also keep their pins in sloth.lock.
 
     The components are those of the `record`, if it has any; `etcd` overrides that one.
     A run that only `compares` nodes also gets pinned artifacts that are not here. Raises SlothError.
@@ -131,7 +131,10 @@ def _get_mirror_url(spec: ClusterSpec) -> str:
 
 
 def choose_node_source(spec: ClusterSpec) -> NodeSource:
-    """Return where nodes get what this machine need not have. With `upload` it needs all files, as it does for some providers."""
+    """Return where nodes get the artifacts that this machine need not have.
+
+    With `upload`, which some providers require, this machine needs all files.
+    """
     providers = [registry.provider(name) for name in {pool.provider for pool in spec.pools}]
     are_read_here = any(isinstance(provider, MakesMachines) and provider.reads_artifacts for provider in providers)
     if are_read_here or spec.artifacts.source == "build":
@@ -142,12 +145,12 @@ def choose_node_source(spec: ClusterSpec) -> NodeSource:
 
 
 def do_nodes_download(spec: ClusterSpec) -> bool:
-    """Whether nodes try the release servers."""
+    """Return whether nodes try to download their artifacts from the release servers."""
     return choose_node_source(spec) == "releases"
 
 
 def with_node_downloads(transport: Transport, spec: ClusterSpec, emit: Emit) -> Transport:
-    """Return a transport that lets nodes download their artifacts, and gets onto this machine those that it must upload."""
+    """Return a transport that lets nodes download their artifacts, and that fetches locally any artifact it must upload."""
     if not do_nodes_download(spec):
         return transport
     from sloth.artifacts.fetch import Http, tls_context
@@ -194,7 +197,9 @@ def fetch(
     components: Components | None = None,
     node_source: NodeSource = "upload",
 ) -> tuple[Artifact, ...]:
-    """Complete the mirror and write the lock, for the spec's or a given exact version; `older`: also for older clusters.
+    """Download or build the missing artifacts into the mirror and write the lock file, for the spec's or the given `version`.
+
+    With `older`, the artifacts for older clusters are included.
 
     `providers` that use the artifacts can work ahead during a build. The artifacts named in `update` get new pins.
     The mirror may lack what nodes get from `node_source`. Raises ConfigError, MachinesError, StateError or UsageError.
@@ -258,7 +263,7 @@ def _registries(spec: ClusterSpec, emit: Emit) -> Registries:
 
 
 def _names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
-    """The names of these needs that are asked for, one by one or as `all`. Raises UsageError."""
+    """Return the artifact names that `asked` selects, individually or as `all`. Raises UsageError for an unknown name."""
     names = {need.name for need in needs}
     if unknown := set(asked) - names - {"all"}:
         raise UsageError(
@@ -271,7 +276,7 @@ def _names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
 
 
 def with_addons(loaded: Loaded, record: Record | None) -> Loaded:
-    """The spec with default addons, and with the versions that are installed or else pinned in sloth.lock."""
+    """Return the spec with the default addons, and with the addon versions that are installed or else pinned in sloth.lock."""
     pinned = peek_lock(loaded.files[0]).addons()
     return replace(loaded, spec=with_defaults(loaded.spec, record, pinned))
 
@@ -293,7 +298,7 @@ def _pin_addons(loaded: Loaded, version: str, artifacts: Sequence[Artifact]) -> 
 
 @contextmanager
 def _explain_unreleased(spec: ClusterSpec, version: str) -> Iterator[None]:
-    """Turn a file that upstream does not have into the error for an unlisted version that does not exist."""
+    """Convert an upstream "not found" error to a ConfigError, if sloth does not know the version and it was not released."""
     from sloth.artifacts.upstream import is_not_found
 
     try:
@@ -311,7 +316,10 @@ def _explain_unreleased(spec: ClusterSpec, version: str) -> Iterator[None]:
 
 
 def known(loaded: Loaded, version: str = "", arch: str = AMD64, components: Components | None = None) -> tuple[Artifact, ...]:
-    """Artifacts that are here, or pinned for nodes to download; if one is neither, the needs themselves, without digests."""
+    """Return the artifacts that are cached here or pinned for nodes to download.
+
+    If any artifact is neither, return placeholders without digests.
+    """
     from sloth.artifacts.ensure import find_complete, required_needs
     from sloth.artifacts.layout import Variant
     from sloth.artifacts.lock import read_lock
@@ -368,7 +376,7 @@ def _known_or_pinned(loaded: Loaded, version: str, arch: str, components: Compon
 
 
 def refuse_unbuildable(spec: ClusterSpec, version: str, delivery: Delivery) -> None:
-    """Raise the MachinesError with which `up` would stop at an artifact that it must build, and has no recipe for."""
+    """Raise the MachinesError that `up` would raise for an artifact that must be built but has no recipe."""
     if spec.artifacts.source != "build":
         return
     from sloth.artifacts.build_from_source.source import require_recipes
@@ -381,7 +389,7 @@ def refuse_unbuildable(spec: ClusterSpec, version: str, delivery: Delivery) -> N
 def _needs(
     loaded: Loaded, version: str, components: Components | None = None, *, older: bool = False, update: Sequence[str] = ()
 ) -> list[Need]:
-    """All needs. Those of older clusters are included if the lock pins them."""
+    """List all needed artifacts. The artifacts for older clusters are included if the lock file pins them."""
     from sloth.artifacts.ensure import keep_pinned_version
     from sloth.artifacts.layout import Variant
     from sloth.artifacts.lock import read_lock
@@ -400,7 +408,7 @@ def _needs(
 
 
 def _own_needs(spec: ClusterSpec, version: str, components: Components | None = None) -> list[Need]:
-    """What the distribution, the mesh, the clouds and the addons of the spec need for that version."""
+    """List the artifacts that the spec's distribution, mesh, clouds and addons need for `version`."""
     from sloth.runtime.components import distribution_needs
 
     addons = [need for each in chosen(spec, version, strict=False) for need in each.needs()]

@@ -39,7 +39,7 @@ _OPEN: ContextVar[CommandEntry | None] = ContextVar("audited_command", default=N
 
 
 class CommandEntry:
-    """The entry of one command. As the listener of a run, the entry begins with the first change."""
+    """The audit log entry of one command. When used as a run's listener, the entry begins with the run's first change."""
 
     def __init__(self, options: Options, command: str, cluster: str = "") -> None:
         self._options, self._command, self._cluster = options, command, cluster

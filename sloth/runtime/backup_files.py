@@ -1,4 +1,4 @@
-"""Opens the files of backups: etcd's archive in a private folder, and copies of volumes as streams."""
+"""Opens backup files: the etcd archive in a private directory, and volume backups as streams."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Run(Protocol):
 
 @contextmanager
 def scratch(context: Run) -> Iterator[Path]:
-    """A private folder, deleted afterwards. The next run that holds the lock deletes those of killed runs."""
+    """Yield a private temporary directory. The next run that holds the lock deletes the directories of killed runs."""
     from sloth.backup.places import OPENED
 
     root = private(data_root(context.options) / "clusters" / context.loaded.spec.name)
@@ -71,7 +71,7 @@ def decrypted(context: Run, place: Place, file: str, *, sha256: str, key: Secret
 def read_decrypted(
     context: Run, place: Place, file: str, *, sha256: str, key: Secret, title: str
 ) -> Generator[bytes, None, None]:
-    """Yield a file's decrypted pieces, which reach no disk. Raises SlothError, at the latest after the last piece."""
+    """Yield a file's decrypted chunks without writing them to disk. Raises SlothError, at the latest after the last chunk."""
     try:
         with closing(read_with_progress(context.adapters.emit, place, file, title)) as pieces:
             yield from decrypt_pieces(pieces, sha256=sha256, key=key, title=title)
@@ -80,7 +80,7 @@ def read_decrypted(
 
 
 def read_with_progress(emit: Callable[[Event], None], place: Place, file: str, title: str) -> Generator[bytes, None, None]:
-    """Yield the pieces of a stored file, and show how far that is. Raises StateError."""
+    """Yield the chunks of a stored file, and report the download's progress. Raises StateError."""
     done, total = 0, place.size(file) or 0
     with show_transfer(emit, f"download {title}") as report:
         report(0, total)
@@ -91,7 +91,7 @@ def read_with_progress(emit: Callable[[Event], None], place: Place, file: str, t
 
 
 def open_copy(context: Run, place: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
-    """Read and check the header of a copy, and of its base. Raises KubernetesError for damage, and StateError."""
+    """Read and check the header of a volume backup and of its full backup. Raises KubernetesError for damage, or StateError."""
     base = _open_file(context, place, copy.parts[0], key) if copy.base else None
     return replace(_open_file(context, place, copy, key), base=base)
 
@@ -133,13 +133,13 @@ def _describe_copy(context: Run, place: Place, copy: VolumeCopy, key: Secret, on
 
 @dataclass(frozen=True)
 class KeptCopies:
-    """The copies of `nodes replace --keep-volumes`. A rehearsal reads and deletes none."""
+    """The volume backups made by `nodes replace --keep-volumes`. A dry run neither reads nor deletes them."""
 
     context: Run
     rehearse: bool
 
     def open(self, kept: KeptVolume) -> DecryptedCopy:
-        """Raises SlothError."""
+        """Open the backup of a kept volume. Raises SlothError."""
         if self.rehearse:
             return _describe_copy(self.context, self._place(), kept.copy, kept.require_key(), None)
         return open_copy(self.context, self._place(), kept.copy, kept.require_key())
@@ -159,7 +159,7 @@ def damaged(summary: str, place: Place, detail: str = "") -> KubernetesError:
 
 
 def _noted(context: Run, place: Place, file: str, damage: Damage) -> KubernetesError:
-    """Remember the damage, whichever command found it. A dry run writes nothing."""
+    """Record the damage, whichever command found it, and return the error to raise. A dry run writes nothing."""
     place.seen.damaged[file] = damage.summary
     if context.options.dry_run is None:
         note_damage(place, file, damage.summary)

@@ -32,7 +32,7 @@ _HEAD_SIZE = 4096  # bytes; more than the encryption header of a volume backup
 
 
 def open_location(options: Options, loaded: Loaded) -> Place:
-    """Return all backups of a cluster. Raises SlothError."""
+    """Open the backup location that holds all backups of a cluster. Raises SlothError."""
     place = place_of(options, loaded.spec)
     if not is_on_control_plane(loaded.spec):
         return place
@@ -59,7 +59,10 @@ class _ControlPlane:
     logins: dict[str, Login] = field(default_factory=dict)
 
     def list_files(self) -> list[tuple[str, str]]:
-        """Ask the nodes. An unreachable node is only a warning, because it may be the reason for a restore."""
+        """List the backup files on each control-plane node.
+
+        An unreachable node causes only a warning, because it may be the reason for a restore.
+        """
         record = peek_record(self.options, self.loaded.spec.name)
         if record is None or not keyring(record):
             return []

@@ -1,4 +1,4 @@
-"""Guards the use of a backup that whoever has a replaced key may have made."""
+"""Guards against using a backup that may have been forged by someone who holds a replaced backup key."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from sloth.runtime.confirmation import ask
 
 @dataclass(frozen=True)
 class Consent:
-    """What the user has accepted; by default, nothing."""
+    """The user's consent to use a doubtful backup. By default, nothing is accepted."""
 
     digest: str = ""  # of the doubtful manifest
     is_key_replaced: bool = False  # the record's current key, by another record
 
     def apply(self, record: Record) -> Record:
-        """Trust the backup from now on, and keep a replaced key from the restored cluster."""
+        """Return the record that trusts the backup from now on. A replaced key is not reused in the restored cluster."""
         if self.is_key_replaced:
             record = with_successor(record, make_successor(record))
         if not self.digest:
@@ -33,7 +33,7 @@ class Consent:
 
 
 def require_trust(options: Options, place: Place, record: Record, manifest: Manifest, *, allowed: bool | None) -> Consent:
-    """Go on only with the backup's private key, and with a doubtful backup only with the user's consent. Raises SlothError.
+    """Require the backup's private key and, if the backup is doubtful, the user's consent. Raises SlothError.
 
     `allowed`: whether `--allow-data-loss` was given. A command without that flag passes None, and asks.
     """

@@ -1,4 +1,4 @@
-"""Composition for clouds: engine, state and credentials for one cluster at one cloud."""
+"""Sets up Pulumi, its state and the credentials for one cluster at one cloud."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ def cloud_machines(
     pinned: Mapping[str, str] | None = None,
     before_change: Callable[[], object] = lambda: None,
 ) -> Machines:
-    """The cluster's machines at a cloud. Raises MachinesError, ConfigError or CredentialsError for missing requirements."""
+    """Return the adapter for the cluster's machines at a cloud.
+
+    Raises MachinesError, ConfigError or CredentialsError for missing requirements.
+    """
     from sloth.clouds.access import access_of, admitted_at
     from sloth.clouds.public_address import public_address
     from sloth.pulumi.adoption import AdoptingMachines
@@ -61,7 +64,9 @@ def cloud_machines(
 
 
 def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state: str = "", key: Secret | None = None) -> Engine:
-    """The engine for one cluster at one cloud. `state`: address of shared state, next to which the engine keeps its own.
+    """Build the Pulumi settings for one cluster at one cloud.
+
+    `state` is the URL of the shared state, next to which Pulumi keeps its own state.
 
     `key` encrypts its secrets; without one, only queries and plans are possible.
     """
@@ -100,7 +105,7 @@ def engine_of(cloud: Cloud, spec: ClusterSpec, root: Path, emit: Emit, *, state:
 
 
 def unlock_engine(cluster: str, root: Path, state: str) -> list[str]:
-    """Remove locks of dead engines; return their owners. Raises StateError if one is alive on this machine."""
+    """Remove the locks of dead Pulumi processes, and return their owners. Raises StateError if one is alive on this machine."""
     from sloth.pulumi.locks import unlock
 
     shelf, below = _shelf(cluster, root, state)
@@ -108,7 +113,7 @@ def unlock_engine(cluster: str, root: Path, state: str) -> list[str]:
 
 
 def forget_engine(cluster: str, root: Path, state: str) -> None:
-    """Delete the engine's files of a deleted cluster, such as its history. Raises StateError."""
+    """Delete the Pulumi files of a deleted cluster, such as its history. Raises StateError."""
     from sloth.pulumi.locks import purge
 
     shelf, below = _shelf(cluster, root, state)
@@ -125,7 +130,7 @@ def read_engine_state(cluster: str, root: Path, state: str) -> dict[str, bytes]:
 
 
 def write_engine_state(cluster: str, root: Path, state: str, stacks: Mapping[str, bytes], *, overwrites: bool = False) -> None:
-    """Store the files of stacks; over newer ones only if it `overwrites`. Raises StateError."""
+    """Store the files of the cluster's stacks. Newer files are replaced only with `overwrites`. Raises StateError."""
     from sloth.pulumi import notes
     from sloth.pulumi.stack_files import write_stacks
 
@@ -151,7 +156,7 @@ def _sweep(cluster: str, root: Path, state: str, stack: str) -> list[str]:
 
 
 def _shelf(cluster: str, root: Path, state: str) -> tuple[Shelf, str]:
-    """Storage of the engine's state, and the prefix of its paths there."""
+    """Return the storage that holds Pulumi's state, and the prefix of Pulumi's paths in that storage."""
     from sloth.object_store.url import parse_url
     from sloth.pulumi.locks import Directory
 
@@ -170,7 +175,10 @@ def _project(cluster: str) -> str:
 
 
 def _backend(state: str, folder: Path, login: Mapping[str, Secret | str]) -> tuple[str, Mapping[str, Secret | str]]:
-    """URL of the engine's state, next to shared records or in the cluster's folder, and its environment beside the cloud's."""
+    """Return the URL of Pulumi's state, and the environment that it needs besides the cloud's.
+
+    The state is next to the shared records, or in the cluster's directory.
+    """
     from sloth.object_store.engine_login import keep_shell_login
     from sloth.object_store.url import engine_backend
 
@@ -195,7 +203,9 @@ def _user_data(cloud: Cloud, spec: ClusterSpec, request: MachineRequest) -> Secr
 
 
 def query_offer(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
-    """Query the cloud's offer for this account through the engine; of a long catalogue only what the spec (or the example) names.
+    """Query the cloud's catalogue for this account through Pulumi.
+
+    A long catalogue is limited to what the spec (or the example) names.
 
     Leaves nothing behind. Raises MachinesError or CredentialsError.
     """
@@ -216,7 +226,7 @@ def query_offer(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
 
 
 def query_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, emit: Emit = lambda _event: None) -> PriceList:
-    """Read the cloud's price list, with the engine's login if it needs that. A failure is only a note."""
+    """Read the cloud's price list, logging in through Pulumi if the list requires that. A failure causes only a note."""
     from tempfile import TemporaryDirectory
 
     from sloth.pulumi.questions import ask

@@ -43,7 +43,10 @@ def collect_pins(record: Record, loaded: Loaded, *, is_whole_spec: bool) -> str:
 def with_cluster_pins(
     loaded: Loaded, record: Record | None, list_needs: Callable[[], Sequence[Need]], architectures: Sequence[str], *, writes: bool
 ) -> Iterator[Loaded]:
-    """Yield the spec beside a lock that also has the state's pins for these needs. Only `writes` changes the user's file."""
+    """Yield the spec with a lock file that also has the state's pins for the needed artifacts.
+
+    The user's lock file is changed only if `writes` is set.
+    """
     from sloth.artifacts.ensure import is_pinned
     from sloth.artifacts.entries import dump, load
     from sloth.artifacts.lock import Lock, read_lock

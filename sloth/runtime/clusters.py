@@ -1,4 +1,4 @@
-"""Which clusters a user has, and an audited client for each: for the command line and for servers.
+"""Lists the user's clusters and opens an audited API client for each, for the command line and for servers.
 
     fleet = Fleet(Options())
     for name in fleet.list_names():
@@ -38,7 +38,7 @@ Report = Callable[[str], None]
 
 
 class Selection(msgspec.Struct, frozen=True, kw_only=True):
-    """Which cluster, and as whom.
+    """Selects a cluster, and the identity with which to access it.
 
     `context` or `kubeconfig` decide first; then `cluster`, a name that sloth knows; then `from_spec`, the cluster of the
     spec file; else it is the kubeconfig's current context. `timeout`: seconds after which a request fails without a retry.
@@ -85,12 +85,12 @@ class Fleet:
         return self.vault.names()
 
     def store_connection(self, name: str, connection: Connection) -> None:
-        """Keep it encrypted, in place of one of this name, and audit that. Raises UsageError, StateError."""
+        """Store the connection encrypted, replacing any with this name, and log the change. Raises UsageError or StateError."""
         with self._log_change("create", name, connection.server):
             self.vault.put(name, connection)
 
     def forget_connection(self, name: str) -> None:
-        """Delete a stored connection, and audit that. Raises UsageError, StateError."""
+        """Delete a stored connection, and log the change. Raises UsageError or StateError."""
         with self._log_change("delete", name):
             self.vault.remove(name)
 
@@ -101,18 +101,21 @@ class Fleet:
         return log_change(data_dir(self._options.state_dir) / "audit", change)
 
     def list_names(self, kubeconfig: Path | None = None) -> list[str]:
-        """Own and stored clusters; without any, or for a given file, the contexts of the kubeconfig. Raises SlothError."""
+        """List sloth's clusters and the stored connections.
+
+        If there are none, or if `kubeconfig` is given, list the kubeconfig's contexts instead. Raises SlothError.
+        """
         known = [] if kubeconfig else [*self.managed, *self.stored]
         return list(dict.fromkeys(known or load(kubeconfig).contexts))
 
     def select(self, name: str, kubeconfig: Path | None = None) -> Selection:
-        """Select one of `list_names`. Raises SlothError."""
+        """Return the selection for a name that `list_names` has returned. Raises SlothError."""
         if not kubeconfig and (name in self.managed or name in self.stored):
             return Selection(cluster=name)
         return Selection(context=name, kubeconfig=kubeconfig)
 
     def is_managed(self, selection: Selection) -> bool:
-        """Whether it means a cluster that sloth created, not a stored connection or a context. Raises SlothError."""
+        """Return whether the selection is a cluster that sloth created, not a stored connection or context. Raises SlothError."""
         return not _uses_kubeconfig(selection) and not self._is_stored(selection)
 
     def _is_stored(self, selection: Selection) -> bool:
@@ -120,7 +123,10 @@ class Fleet:
         return bool(name) and not selection.via_ssh and name in self.stored and name not in self.managed
 
     def resolve(self, selection: Selection, report: Report | None = None) -> Connection:
-        """Return address and credentials. A fallback to SSH goes to `report`, else to `options.user`. Raises SlothError."""
+        """Return the selected cluster's address and credentials.
+
+        A fallback to SSH is reported to `report`, or else to `options.user`. Raises SlothError.
+        """
         name, namespace = selection.cluster, selection.namespace
         if _uses_kubeconfig(selection):
             config = load(selection.kubeconfig)
@@ -159,7 +165,7 @@ class Fleet:
 
 
 def _uses_kubeconfig(selection: Selection) -> bool:
-    """Raises UsageError if SSH is asked for together with a kubeconfig."""
+    """Return whether the selection refers to a kubeconfig. Raises UsageError if SSH is requested together with a kubeconfig."""
     if selection.context or selection.kubeconfig or "server" in selection.overrides.cluster:
         if selection.via_ssh:
             raise UsageError("kube/via-ssh", "--via-ssh works only for clusters made by sloth", hint="--cluster NAME")

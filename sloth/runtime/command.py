@@ -1,4 +1,4 @@
-"""How a command of `sloth` is declared and run: the options that all share, how its outcome is shown, and its exit code.
+"""Declares and runs sloth's commands: the options that all commands share, the display of the outcome, and the exit code.
 
 Only Typer is imported at the top: `sloth --help` must not pay for anything else.
 """
@@ -233,7 +233,7 @@ class Verb(TyperCommand):
         return rest
 
     def _find_empty_targets(self, ctx: Any, own: list[str]) -> tuple[str, ...]:
-        """Name the targets whose value is empty. Typer's own values cannot tell, because it converts "" to the path `.`."""
+        """List the target options whose value is empty. Typer's parsed values hide this, because "" becomes the path `.`."""
         if not any(not word.strip() or word.rstrip().endswith("=") for word in own):
             return ()
         values, _, given = self.make_parser(ctx).parse_args(own)

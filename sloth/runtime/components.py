@@ -43,7 +43,9 @@ class _CannotRunHere(Exception):
 def choose_components(
     loaded: Loaded, version: str, record: Record | None, emit: Emit | None = None, *, etcd: str = "", renew: bool = False
 ) -> Components:
-    """Return the components; at most the CNI plugins if the distribution pins none. Raises SlothError.
+    """Return the component versions for a Kubernetes version.
+
+    If the distribution pins no components, the result has at most the CNI plugins. Raises SlothError.
 
     With `emit`, the program of an untested version is downloaded and asked. `etcd` overrides that component. `renew` ignores
     sloth.lock, but never the record.
@@ -114,7 +116,7 @@ def _unrecorded(spec: ClusterSpec, version: str) -> Components:
 
 
 def _listed(spec: ClusterSpec, plugin: PinsComponents, version: str, entries: Sequence[Entry]) -> Components:
-    """Return the components of an earlier sloth if a lock or mirror has only those; else nothing."""
+    """Return the components of an earlier sloth release if the lock file or mirror has only those, and otherwise nothing."""
     earlier = _unrecorded(spec, version)
     if not earlier or version not in listed_versions(entries, spec.kubernetes.distribution):
         return {}

@@ -13,7 +13,7 @@ from sloth.model.user import AcceptingUser, User
 
 
 def can_ask(options: Options) -> bool:
-    """Tell whether a person is there for a question that `--yes` does not answer."""
+    """Return whether a person is available to answer a question that `--yes` does not cover."""
     has_yes = any(word in flags.YES or re.match("-v*y", word) for word in options.command)  # short flags can be joined
     return options.user.can_answer and options.dry_run is None and not has_yes
 
@@ -52,7 +52,7 @@ def confirm(user: User, question: str) -> None:
 
 
 def make_confirm(user: User, *, yes: bool) -> Callable[[str], None]:
-    """Return `confirm` for phases, which find their questions only while they run."""
+    """Return a confirmation callback for phases, whose questions come up only while they run."""
     return (lambda _: None) if yes else partial(confirm, user)
 
 

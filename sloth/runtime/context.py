@@ -1,4 +1,4 @@
-"""One run of a command on a cluster: record, lock, adapters, listeners and journal.
+"""Defines the context of one run of a command on a cluster: the record, lock, adapters, listeners and operation log.
 
 `run_context(...)` opens and closes all of them; operations run phases with it.
 """
@@ -151,14 +151,14 @@ class RunContext:
 
     @property
     def pin_images(self) -> Phase:
-        """For the addons of a managed cluster. Only runs that install something ask registries."""
+        """The phase that pins the images of a managed cluster's addons. Only runs that install something query registries."""
         from sloth.managed import images
 
         return images.PinImages(images.find_digest if self.command.fetches else None)
 
     @cached_property
     def service(self) -> EngineService:
-        """A managed cluster at its cloud. Raises MachinesError or CredentialsError for missing requirements."""
+        """The adapter for a managed cluster's cloud. Raises MachinesError or CredentialsError for missing requirements."""
         from sloth.runtime.managed import engine_service
 
         return engine_service(self.options, self.loaded, self.record, self.adapters)
@@ -170,14 +170,14 @@ class RunContext:
 
     @cached_property
     def fetcher(self) -> ExternalAddons:
-        """Reads the sources of addons, once for the run."""
+        """The reader of the addons' sources, which is created once per run."""
         return make_fetcher(self, RecordSeal(data_root(self.options), self._seed))
 
     def warn(self, text: str) -> None:
         self.adapters.emit(Event(kind="warning", title=text))
 
     def _seed(self) -> Secret | None:
-        """A new cluster gets it during the run."""
+        """Return the cluster's mesh seed. The saved state is read too, because a new cluster gets its seed during the run."""
         return self.record.mesh_seed or (self.adapters.state.load() or self.record).mesh_seed
 
     def _newest_backup(self) -> str:
@@ -192,7 +192,7 @@ class RunContext:
         return prepare_sending(options, self.loaded.spec, self.record, rehearse=self.rehearsal is not None)
 
     def export(self, seen_from: str = "") -> LinkedCluster:
-        """The cluster as others link to it. Asks its providers, and no node. Raises SlothError."""
+        """Describe the cluster for other clusters that link to it. This queries the providers, but no node. Raises SlothError."""
         machines = [each for name in providers(self.cluster(as_recorded=True)) for each in self.machines(name).survey()]
         return describe(self.loaded.spec, self.record, machines, seen_from=seen_from)
 
@@ -208,7 +208,10 @@ class RunContext:
             return other.export(self.loaded.spec.name)
 
     def machines(self, provider: str) -> Machines:
-        """The cluster's machines at a provider; created once. Raises UsageError for a managed cluster, which has none."""
+        """Return the cached adapter for the cluster's machines at a provider.
+
+        Raises UsageError for a managed cluster, which has none.
+        """
         refuse_managed(self.loaded.spec, NO_MACHINES)
         if provider not in self._made:
             self._made[provider] = self.make_machines(provider)
@@ -216,7 +219,7 @@ class RunContext:
         return self._made[provider]
 
     def make_machines(self, provider: str) -> Machines:
-        """Make an adapter that the run does not keep."""
+        """Create a new adapter for a provider's machines, which the run does not cache."""
         return make_machines(self, provider)
 
     def supplied(self, deliveries: Mapping[str, Delivery]) -> None:
@@ -229,7 +232,7 @@ class RunContext:
         self.supplied(deliver_versions(self.loaded, self.command, self.adapters.emit, self.record))
 
     def require_artifacts(self) -> None:
-        """Fetch what is missing, in a run that has found nodes to prepare. Raises SlothError."""
+        """Fetch the missing artifacts, in a run that has found nodes to prepare. Raises SlothError."""
         self.command = replace(self.command, artifacts="fetched")
         if not self.deliveries or any(each.has_placeholders for each in self.deliveries.values()):
             self.end()  # providers hold the former artifacts
@@ -251,7 +254,7 @@ class RunContext:
         return self.deliveries
 
     def cluster(self, *, as_recorded: bool = False) -> Cluster:
-        """The cluster before any phase has run. `as_recorded` = ignore changes in the spec."""
+        """Return the cluster as it is before any phase has run. With `as_recorded`, changes in the spec are ignored."""
         spec = self.loaded.spec
         read_references(self.loaded, self.command)
         return Cluster(
@@ -275,7 +278,7 @@ class RunContext:
         return cluster
 
     def attempt(self, phases: Sequence[Phase], cluster: Cluster) -> Cluster:
-        """Like `run`, for optional work: views show no failure, and the caller reports it."""
+        """Run optional phases like `run`, but without displaying a failure. The caller reports the failure."""
         cluster = run_phases(phases, cluster, replace(self.adapters, emit=lambda event: self.adapters.emit(hide_failure(event))))
         self.record = cluster.record
         return cluster
@@ -292,7 +295,7 @@ class RunContext:
         remember_applied(data_root(self.options), self.loaded, () if applied else self.record.spec_edits)
 
     def save_applied(self, record: Record, scope: Scope = is_any) -> None:
-        """Save the record after the spec's files were applied, so that the nodes get those too. Raises StateError."""
+        """Save the record after the spec's files were applied, so that the nodes get those files too. Raises StateError."""
         if (folder := spec_folder(self.loaded)) and not (self.is_managed or self.rehearsal):
             with explain_read_errors(folder):
                 self.guard.files = collect_applied(self.loaded)
@@ -306,7 +309,7 @@ class RunContext:
             self.record = self.adapters.state.save(record)
 
     def planned(self) -> list[dict[str, Any]]:
-        """Changing steps found by a rehearsal."""
+        """Return the steps that the dry run has found would change something."""
         lines = self.rehearsal.changes if self.rehearsal else []
         return [{"phase": x.phase, "node": x.node, "title": x.title, "predicted": x.predicted} for x in lines]
 
@@ -322,11 +325,11 @@ class RunContext:
         return [*self.dns_records(), *(text for name in names for text in self.machines(name).leftovers())]
 
     def dns_records(self) -> list[str]:
-        """Descriptions of the names that the record knows."""
+        """Describe the DNS names that the record lists as published."""
         return [f"DNS record {known.host} ({name})" for name, known in published_names(self.cluster(as_recorded=True)).items()]
 
     def login(self, node: Node, cluster: Cluster | None = None) -> Login:
-        """Build a node's login, with its host keys. With `cluster`, it is also reached through the other nodes there."""
+        """Build a node's login, with its host keys. With `cluster`, the node can also be reached through the other nodes."""
         known = Cluster(spec=self.loaded.spec, record=self.record, plan=Plan(leases=()), nodes=cluster.nodes if cluster else ())
         return Logins(known, self._login_for).build(node)
 
@@ -354,7 +357,7 @@ class RunContext:
             fetcher.close()
 
     def forget(self, *, backups: bool = False) -> None:
-        """Delete all stored data of the cluster; the keys of its `backups` only if requested."""
+        """Delete all stored data of the cluster. The keys of its backups are deleted only if `backups` is set."""
         if address := state_address(self.options, self.loaded.spec.name):
             forget_engine(self.loaded.spec.name, data_root(self.options), address)
         forget_place(data_root(self.options), self.loaded.spec.name)
@@ -427,7 +430,10 @@ def run_context(
 
 
 def _start(context: RunContext, log: LogFile | None, replacing: Sequence[str], *, rehearse: bool, lock: bool) -> None:
-    """Complete the spec, give its warnings, pass the gate, get the artifacts and admit this machine. Raises SlothError."""
+    """Start a run: complete the spec, show its warnings, and check for unfinished operations.
+
+    Then get the artifacts, and allow this machine in the firewalls. Raises SlothError.
+    """
     if log and log.trouble:
         context.warn(log.trouble)
     require_clouds(context)

@@ -25,7 +25,7 @@ def list_dependency_lines(
     resolved: Mapping[str, Sequence[str]] = EMPTY,
     losses: Mapping[str, int | None] = EMPTY,
 ) -> dict[str, str]:
-    """Return the line of each application, unless the cluster has a single node. Raises Interrupted.
+    """Return each application's line about the nodes it depends on, unless the cluster has a single node. Raises Interrupted.
 
     A plan names the entries that it is `changing`, whose present pods say nothing. `resolved` has the addresses in DNS by
     application, and `losses` has the seconds that the backup of a database lags behind, by PVC.

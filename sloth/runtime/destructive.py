@@ -27,7 +27,7 @@ _STEPS_SHOWN = 8  # of a phase; the JSON has all
 
 
 class _DryRunEnded(BaseException):
-    """No Exception, so that nothing between `end_dry_run` and the command takes it for a failure."""
+    """Ends a dry run early. It is not an Exception, so that no handler before the command mistakes it for a failure."""
 
 
 class _RehearsingUser(AcceptingUser):
@@ -56,7 +56,7 @@ class _WithoutResults:
 
 
 def run_destructive(options: Options, work: Callable[[Options], Outcome], *, dry_run: bool, accepted: bool = False) -> Outcome:
-    """Run or rehearse `work`, which must not skip its question in a dry run. Raises what it does.
+    """Run `work` for real or as a dry run, and raise its errors. `work` must not skip its confirmation in a dry run.
 
     `accepted`: the question is printed instead of asked.
     """
@@ -66,7 +66,7 @@ def run_destructive(options: Options, work: Callable[[Options], Outcome], *, dry
 
 
 def accept_losses(options: Options) -> Options:
-    """Return the options with a user who is shown each question, and says yes."""
+    """Return the options with a user that prints each question and answers yes."""
 
     def show(question: str) -> None:
         options.user.notify(question.removesuffix("Continue?").rstrip())
@@ -90,7 +90,10 @@ def refuse_summary(summary: Path | None, *, dry_run: bool) -> None:
 
 
 def _rehearse(options: Options, work: Callable[[Options], Outcome]) -> Outcome:
-    """A refusal that `--allow-data-loss` lifts is part of the result. Any other is raised, as in the real run."""
+    """Run `work` as a dry run. A refusal that `--allow-data-loss` would lift becomes part of the result.
+
+    Any other error is raised, as in a real run.
+    """
     from sloth.errors import ManyErrors, SlothError
 
     report = DryRunReport()
@@ -124,7 +127,7 @@ def _end_of_options(words: Sequence[str]) -> int:
 
 
 def _list_steps(steps: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return the steps below their phases. A step that several nodes take has one line."""
+    """Format the steps as lines below their phases. A step that runs on several nodes gets one line."""
     phases: dict[str, dict[str, list[str]]] = {}
     for step in steps:
         nodes = phases.setdefault(step["phase"], {}).setdefault(step["title"], [])

@@ -28,11 +28,11 @@ class DirectFirst:
 
     @property
     def server_name(self) -> str:
-        """Both routes lead to the same API server."""
+        """The API server's name, which is the same on both routes."""
         return self._detour.server_name
 
     def dial(self, seconds: float) -> socket.socket:
-        """Open a connection. Raises the errors of the detour, with the reason for using it."""
+        """Open a connection. If the fallback route fails too, its error is raised with the reason for the fallback."""
         if not self._why:
             try:
                 return self._direct(min(seconds, PATIENCE))

@@ -34,7 +34,7 @@ class Duration:
         return parameter.replace(annotation=Annotated[str | None, option], default=default)
 
     def parse(self, text: str) -> float:
-        """Return the seconds of what was typed. Raises UsageError."""
+        """Parse the typed duration, and return it in seconds. Raises UsageError."""
         if not text and self.empty_is_zero:
             return 0.0
         try:
@@ -62,7 +62,7 @@ def find_durations(hints: dict[str, Any]) -> dict[str, Duration]:
 
 
 def _format_default(seconds: float) -> str:
-    """Write a default for `--help` in the largest unit that divides it: `2m`, `30d`."""
+    """Format a default for `--help` in the largest unit that divides it evenly: `2m`, `30d`."""
     for unit in "dhm":
         count, rest = divmod(seconds, parse_duration(f"1{unit}"))
         if count and not rest:

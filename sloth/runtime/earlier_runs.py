@@ -1,4 +1,4 @@
-"""Deals with what earlier runs left on this machine."""
+"""Cleans up and reports the leftovers of earlier runs on this machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def resume_journal(state: StoredState, folder: Path, emit: Emit) -> Journal:
-    """Clean up and report what earlier runs left, and open the journal. Needs the lock."""
+    """Clean up and report the leftovers of earlier runs, and open the operation log. The caller must hold the lock."""
     from sloth.backup.places import sweep
     from sloth.engine.journal import Journal
 
@@ -25,7 +25,7 @@ def resume_journal(state: StoredState, folder: Path, emit: Emit) -> Journal:
 
 
 def _news(state: StoredState, journal: Path) -> list[str]:
-    """Notes about earlier runs: a lock that was taken over, an interrupted run."""
+    """Return the notes about earlier runs, such as a lock that was taken over or a run that was interrupted."""
     from sloth.engine.journal import find_interrupted_run
 
     cut = find_interrupted_run(journal)

@@ -1,4 +1,4 @@
-"""The one rule for "could this cluster's backups be opened without this machine?"."""
+"""Decides whether a cluster's backups could be decrypted without this machine."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from sloth.state.places import find_local_address
 
 
 def find_export_gap(options: Options, record: Record) -> ExportGap | None:
-    """Say what a recovery without this machine would lack. None if nothing, or if the cluster has no backups.
+    """Describe what a recovery without this machine would lack. Return None if nothing is missing or there are no backups.
 
     Reads only local files, and raises nothing.
     """
@@ -50,13 +50,13 @@ def has_unexported_key(options: Options, record: Record) -> bool:
 
 
 def advise_export(options: Options, cluster: str) -> str:
-    """Return the command for a new export. An export overwrites no file, so its name has the time."""
+    """Return the command for a new state export. The file name contains the time, because an export overwrites no file."""
     state = f" --state {quote(options.state)}" if options.state and options.state != os.environ.get("SLOTH_STATE") else ""
     return f"sloth state export {cluster}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.sloth --cluster {cluster}{state}"
 
 
 def note_key_file(options: Options, record: Record, status: Literal["pending", "opens here", "opens elsewhere"]) -> None:
-    """Remember the status of the key file beside the backups. Without the note, `status` only goes on warning."""
+    """Save the status of the key file that is stored with the backups. If saving fails, `sloth status` just keeps warning."""
     with suppress(OSError):
         _locate_key_note(options, record).write_text(status, encoding="utf-8")
 

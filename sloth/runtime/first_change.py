@@ -1,4 +1,4 @@
-"""The dry run of a flow whose later steps depend on what its earlier ones make, such as new keys or restored data."""
+"""Implements the dry run of workflows whose later steps depend on the results of earlier steps, such as new keys or data."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def rehearse_checks(context: RunContext, phases: Sequence[Phase], cluster: Cluster) -> None:
-    """In a dry run, rehearse the flow up to its first change, and end there. Raises what the flow refuses before that."""
+    """In a dry run, run the phases up to their first change, and end the dry run there. Earlier refusals are raised."""
     if context.options.dry_run is None or context.rehearsal is None:
         return
     context.run([_UntilChange(phase, context.rehearsal) for phase in phases], cluster)
@@ -28,7 +28,7 @@ def rehearse_checks(context: RunContext, phases: Sequence[Phase], cluster: Clust
 
 @dataclass(frozen=True)
 class _UntilChange:
-    """Passes on the orders of a phase while the rehearsal has predicted no change."""
+    """A wrapper that passes on a phase's requests until the dry run has predicted a change."""
 
     phase: Phase
     rehearsal: Rehearsal

@@ -14,7 +14,7 @@ from sloth.model import flags
 
 
 class SharedFlag(OptionInfo):
-    """An option that was declared here. tests/cli/test_shared_flags.py refuses its spellings in any other."""
+    """An option that is declared in this module. tests/cli/test_shared_flags.py rejects its spellings in any other option."""
 
 
 def _make_declaration(spellings: tuple[str, ...], **shared: Any) -> Callable[..., SharedFlag]:

@@ -16,7 +16,7 @@ def forwards_words(command: Any) -> bool:
 
 
 def is_meant_for_program(option: str, value: str) -> bool:
-    """Return whether the value cannot be one of sloth's own short option."""
+    """Return whether `value` is impossible for sloth's own short `option`, and so must be meant for the other program."""
     if option == "-c":
         return not re.fullmatch(r"[-\w.:@/]*", value)
     if option == "-f":

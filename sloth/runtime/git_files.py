@@ -1,4 +1,4 @@
-"""The spec and the manifests of one commit, read from a folder of their own. A commit is checked before it is believed."""
+"""Reads the spec and the manifests of one commit from a separate directory, and checks the commit before trusting it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _IS_LAYER = re.compile(rb"""^[^#\n]*(?<![\w.])\.\.(?![\w.])|^kind: *["']?Compone
 
 @dataclass(frozen=True, kw_only=True)
 class GitFiles:
-    """`root` has the files. `texts` are those of the manifests, named by their paths in the repository."""
+    """The files of one commit, written out below `root`. `texts` has the manifests, named by their paths in the repository."""
 
     source: GitSource
     root: Path
@@ -39,7 +39,10 @@ class GitFiles:
 
 @contextmanager
 def open_files(source: GitSource, tree: str = "") -> Iterator[GitFiles]:
-    """The files of the branch, or of another tree. Raises SlothError; also those of the block name files as Git does."""
+    """Write out the files of the branch, or of another `tree`, and yield them. Raises SlothError.
+
+    Errors from the `with` block also name files by their paths in the repository.
+    """
     tree, label = (tree, "the proposal") if tree else (source.commit, source.label)
     listed = source.copy.list_files(tree)
     with source.copy.write_out(tree) as root:
@@ -63,7 +66,7 @@ def open_files(source: GitSource, tree: str = "") -> Iterator[GitFiles]:
 
 
 def list_used_paths(source: GitSource, spec: ClusterSpec) -> list[str]:
-    """The files and folders of the repository that make the cluster what it is."""
+    """List the files and directories of the repository that define the cluster."""
     named = ["sloth.lock", *spec.git.manifests]
     for addon in spec.addons:
         named += [*addon.values_files, "" if addon.git or addon.oci else addon.path, "" if "://" in addon.chart else addon.chart]
@@ -72,7 +75,7 @@ def list_used_paths(source: GitSource, spec: ClusterSpec) -> list[str]:
 
 
 def find_references(value: Any, path: str = "") -> Iterator[tuple[str, str, Any]]:
-    """Yield place, kind and value of each reference of a spec that a commit alone must not add."""
+    """Yield the path, kind and value of each reference in a spec that a commit alone must not add."""
     if isinstance(value, Mapping):
         if path == ".spec.network.dns" and is_octodns(str(value.get("provider"))):
             # Its options say where the credentials go, and for some providers which files are written.
@@ -101,7 +104,7 @@ def _uses_this_machine(path: str, kind: str, source: Any) -> bool:
 
 
 def refuse_new_references(files: GitFiles, recorded: Mapping[str, Any]) -> None:
-    """A commit alone must not make this machine run a command or read a file of its own. Raises ConfigError."""
+    """Raise ConfigError if the commit adds references that would make this machine run a command or read a local file."""
     trusted = [*find_references(recorded), *find_references(files.source.known.raw)]
     folder = Path(files.loaded.files[0]).parent
     new = [
@@ -121,7 +124,7 @@ def _is_file_in(root: Path, folder: Path, name: str) -> bool:
 
 
 def _remove_foreign(root: Path, listed: Mapping[str, Blob]) -> dict[str, str]:
-    """Delete the links that lead out of the folder. Returns them, and the submodules."""
+    """Delete the symbolic links that lead out of `root`. Return descriptions of those links and of the submodules, by path."""
     links = [name for name, blob in listed.items() if blob.mode == LINK]
     leaving = [name for name in links if not Path(os.path.realpath(root / name)).is_relative_to(root)]
     for name in leaving:
@@ -131,7 +134,7 @@ def _remove_foreign(root: Path, listed: Mapping[str, Blob]) -> dict[str, str]:
 
 
 def _refuse_foreign(foreign: Mapping[str, str], used: Sequence[str], label: str) -> None:
-    """Without such a part, its objects would count as deleted."""
+    """Raise ConfigError if a used path overlaps a removed link or a submodule, whose objects would count as deleted."""
     for name, what in foreign.items():
         if any(overlaps(name, path) for path in used):
             raise ConfigError("git/outside", f"{name} of {label} is {what}", where=name, hint="commit its files in its place")
@@ -164,7 +167,7 @@ def _read_folder(source: GitSource, root: Path, folder: str, named: Sequence[str
 
 
 def _find_kustomizations(root: Path, place: Path, named: Sequence[str]) -> list[str]:
-    """List the outermost folders below `place` that have one. Raises ConfigError if they may be bases and overlays."""
+    """List the outermost subdirectories that have a kustomization. Raises ConfigError if they may be bases and overlays."""
     found = [file for name in KUSTOMIZATIONS for file in place.rglob(name) if file.is_file()]
     visible = [file for file in found if not any(part.startswith(".") for part in file.relative_to(place).parts)]
     holders = {file.parent for file in visible}
@@ -193,7 +196,7 @@ def _refuse_folder(folder: str, label: str) -> ConfigError:
 
 
 def _lend_secret_files(source: GitSource, root: Path, loaded: Loaded) -> bool:
-    """Files with secrets lie next to the spec on this machine, and are not in Git. Returns whether there are any."""
+    """Link the secret files, which are next to the local spec and not in Git, into `root`. Return whether any were linked."""
     lent = False
     for _, kind, name in find_references(loaded.raw):
         if kind == "file" and isinstance(name, str) and not is_outside(path := source.locate(name)):

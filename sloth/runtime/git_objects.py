@@ -21,12 +21,15 @@ _AUTOSCALER = "HorizontalPodAutoscaler"
 
 
 def open_client(options: Options, cluster: str) -> Client:
-    """An audited client as the cluster's administrator. Raises SlothError."""
+    """Open an audited API client as the cluster's administrator. Raises SlothError."""
     return Fleet(replace(options, log_file=False)).open_client(Selection(cluster=cluster))
 
 
 def compare_objects(files: GitFiles, client: Client) -> Proposal:
-    """Git wins over whoever else set a field. In the audit log, the plan is the commit. Raises SlothError, ManyErrors."""
+    """Plan the changes that would apply the commit's manifests.
+
+    Git overrides whoever else set a field, and the audit log identifies the plan by the commit. Raises SlothError or ManyErrors.
+    """
     found = _plan(client, files, {})
     if counts := _find_autoscaled(client, found):
         found = _plan(client, files, counts)
@@ -46,7 +49,10 @@ def _plan(client: Client, files: GitFiles, counts: Mapping[tuple[str, str], int]
 
 
 def _prepare(manifest: Manifest, replicas: int | None) -> Manifest:
-    """Without what the cluster writes: an exported object's version is soon stale, and aggregated rules would be emptied."""
+    """Remove the fields that the cluster writes from a manifest.
+
+    An exported object's version is soon stale, and aggregated rules would be emptied.
+    """
     item = as_new(manifest.object)
     if item["kind"] == "ClusterRole" and item.get("aggregationRule"):
         item.pop("rules", None)
@@ -54,7 +60,10 @@ def _prepare(manifest: Manifest, replicas: int | None) -> Manifest:
 
 
 def _find_autoscaled(client: Client, proposal: Proposal) -> dict[tuple[str, str], int]:
-    """Counts that left Git for an autoscaler, by manifest. The server would set them to 1 unless that has written them yet."""
+    """Return the current replica counts that were removed from Git in favour of an autoscaler, by manifest.
+
+    The API server would reset them to 1 unless the autoscaler has already written them.
+    """
     wanted, counts = [each.object for each in proposal.changes if each.object], {}
     for change in proposal.changes:
         entry, before = change.entry, next((each.before for each in change.fields if each.path == "spec.replicas"), "")
@@ -67,10 +76,10 @@ def _find_autoscaled(client: Client, proposal: Proposal) -> dict[tuple[str, str]
 
 
 def list_changes(proposal: Proposal) -> list[Change]:
-    """Those that change something."""
+    """List the proposal's entries that really change an object."""
     return [change for change in proposal.changes if change.action not in ("same", "keep")]
 
 
 def name_object(entry: Entry) -> str:
-    """`Deployment shop/web`."""
+    """Format an object's kind, namespace and name, such as `Deployment shop/web`."""
     return f"{entry.kind} {'/'.join(filter(None, (entry.namespace, entry.name)))}"

@@ -1,4 +1,4 @@
-"""Where a cluster's files are in Git: `spec.git`, completed from the checkout that the spec is in."""
+"""Locates a cluster's files in Git, from `spec.git` and from the checkout that contains the spec."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ from sloth.runtime.spec_place import find_place
 
 @dataclass(frozen=True, kw_only=True)
 class GitSource:
-    """`known` is the spec of this machine, and `home` its folder. `paths` are the spec's files in the repository."""
+    """The repository, branch and commit that hold a cluster's files. `known` is this machine's spec, and `home` is its directory.
+
+    `paths` are the spec's files in the repository.
+    """
 
     known: Loaded
     home: Path
@@ -37,11 +40,11 @@ class GitSource:
 
     @property
     def label(self) -> str:
-        """`main at 3f9a1c07b2`."""
+        """The branch and the short commit ID, such as `main at 3f9a1c07b2`."""
         return f"{self.branch} at {self.commit[:10]}"
 
     def locate(self, path: str) -> str:
-        """A path that is relative to the spec, as one in the repository. It may lead out of it."""
+        """Convert a path relative to the spec into a path in the repository. The result may lead out of the repository."""
         return posixpath.normpath(posixpath.join(posixpath.dirname(self.paths[0]), path))
 
 
@@ -67,7 +70,7 @@ def fetch_source(options: Options) -> GitSource:
 
 
 def has_repository(options: Options) -> bool:
-    """Whether there is one to ask. Nothing is fetched."""
+    """Return whether the cluster has a Git repository. Nothing is fetched."""
     with suppress(SlothError):
         known, files = _find_spec(options)
         return bool(known.spec.git.repository or (files and find_checkout(files[0].parent)))
@@ -80,7 +83,10 @@ def is_outside(path: str) -> bool:
 
 
 def _find_spec(options: Options) -> tuple[Loaded, list[Path]]:
-    """The spec and its files; with `--cluster`, those that were used last. If they are broken or gone, the record's spec."""
+    """Return the spec and its files, which with `--cluster` are the files that were used last.
+
+    If the files are broken or gone, the record's spec is returned.
+    """
     place = find_place(data_root(options), options.cluster) if options.cluster else None
     if place:
         with suppress(ConfigError):

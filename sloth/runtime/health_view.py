@@ -1,4 +1,4 @@
-"""Gathers the facts that the rules of health judge, in the same way for every caller."""
+"""Gathers the facts that the health rules evaluate, in the same way for every caller."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _with_applications(context: RunContext, cluster: Cluster, view: View) -> Vie
 
 
 def complete_view(context: RunContext, view: View) -> View:
-    """Add what the cluster itself cannot tell: the backups, other records, and unfinished operations."""
+    """Add the facts that the cluster itself cannot report: the backups, linked clusters' records, and unfinished operations."""
     spec, record = context.loaded.spec, context.record
     view = replace(
         view,
@@ -93,7 +93,7 @@ def complete_view(context: RunContext, view: View) -> View:
 
 
 def find_local_ingress(context: RunContext) -> dict[str, str] | None:
-    """Ports of this machine that lead to the cluster's ingress, empty before `up` has opened them.
+    """Return this machine's ports that lead to the cluster's ingress. They are empty until `up` has opened them.
 
     None if there is no ingress, or if the nodes have addresses of their own.
     """
@@ -105,12 +105,12 @@ def find_local_ingress(context: RunContext) -> dict[str, str] | None:
 
 
 def local_round_file(options: Options, cluster: str) -> Path:
-    """Return where this computer keeps the state of its last round of `sloth maintain`."""
+    """Return the path of the file in which this computer saves the state of its last maintenance run."""
     return cluster_dir(data_root(options), cluster) / "round.json"
 
 
 def read_local_round(options: Options, cluster: str) -> str:
-    """Return the text of that file; "" if there is none."""
+    """Return the saved state of this computer's last maintenance run as text, or "" if there is none."""
     try:
         return local_round_file(options, cluster).read_text(encoding="utf-8", errors="replace")
     except OSError:

@@ -1,4 +1,4 @@
-"""Follows the job on its node, and passes its copies on to the place if the node offers them."""
+"""Follows a backup job on its node, and relays the volume backups that the node offers to the backup location."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _WAIT_SHARE = 0.05  # of the job's age, so that a long one costs the line little
 
 
 class Follower(ExitStack):
-    """Calls `manual_backup.sh` outside the runner, whose journal would get a line for each call."""
+    """Follows a backup job by calling `manual_backup.sh` outside the runner, whose operation log would record every call."""
 
     def __init__(self, login: Login, place: Place, emit: Callable[[Event], None]) -> None:
         super().__init__()
@@ -37,7 +37,7 @@ class Follower(ExitStack):
         self._began = time.monotonic()
 
     def follow(self) -> Status:
-        """Return the job's last status. Raises SlothError."""
+        """Follow the job until it ends, and return its last status. Raises SlothError."""
         while True:
             status = self._wait()
             if status["exit"]:
@@ -46,13 +46,13 @@ class Follower(ExitStack):
             self._relay(status["offer"][0])
 
     def stop(self) -> None:
-        """End the job if its node answers. A relayed one also ends by itself."""
+        """Stop the job if its node responds. A job whose files are relayed also ends by itself."""
         self._reader.close()
         with suppress(SlothError):
             self._reader.read_once('sh "$1" stop', MANUAL)
 
     def _relay(self, offer: str) -> None:
-        """Store the file of this offer. The node learns of its last part only when the file is stored."""
+        """Store the file that the node offers. The last part is acknowledged to the node only after the file is stored."""
         file = offer.split(maxsplit=1)[0]
 
         def fetch_parts() -> Iterator[bytes]:
@@ -108,4 +108,4 @@ class Follower(ExitStack):
 
 
 class _CutOff(Exception):
-    """The node has given up a copy, and says so in the manifest."""
+    """The node has abandoned a volume backup, and records that in the manifest."""

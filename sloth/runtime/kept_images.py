@@ -1,4 +1,4 @@
-"""The archives of loaded images, in the cluster's folder of the data directory. `sloth down` deletes them with it."""
+"""Stores the archives of loaded images in the cluster's data directory. `sloth down` deletes them with that directory."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from sloth.model.kept_image import KeptImage
 
 @dataclass(frozen=True)
 class KeptImages:
-    """Change it only under the cluster's lock. Every method can raise StateError."""
+    """The store of a cluster's image archives. Change it only under the cluster's lock. Every method can raise StateError."""
 
     root: Path
     cluster: str
@@ -29,7 +29,7 @@ class KeptImages:
         return cluster_dir(self.root, self.cluster) / "images"
 
     def read(self) -> list[KeptImage]:
-        """Oldest first, without those whose archive was deleted to free space, or whose parent is gone."""
+        """Return the images, oldest first. Omit an image whose archive was deleted to free space, or whose parent is gone."""
         index = self._folder / "index.json"
         try:
             entries = json.loads(index.read_text(encoding="utf-8"))
@@ -45,7 +45,7 @@ class KeptImages:
         return usable
 
     def add(self, images: Sequence[KeptImage]) -> None:
-        """Copy their archives. They replace earlier images of the same name, on the nodes that they are for."""
+        """Store the images' archives. Each image replaces earlier images of the same name on the nodes that it targets."""
         for image in images:
             with explain_write_errors(self._folder):
                 if not (target := self._archive(image)).is_file():
@@ -56,7 +56,7 @@ class KeptImages:
             self._write([*_without(self.read(), image.name, image.nodes), image])
 
     def remove(self, name: str, nodes: Collection[str]) -> None:
-        """Forget an image. With `nodes`, only where it was loaded for just these."""
+        """Remove an image from the store. With `nodes`, remove only those nodes from entries that target specific nodes."""
         if images := self.read():
             self._write(_without(images, name, nodes))
 

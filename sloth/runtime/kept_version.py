@@ -1,4 +1,4 @@
-"""The version that a cluster has, and what a spec without one means. Asks no server."""
+"""Determines a cluster's Kubernetes version, also for a spec that names none. Makes no network requests."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ if TYPE_CHECKING:
 
 
 def recorded_version(spec: ClusterSpec, record: Record | None) -> str:
-    """Return the version that the cluster keeps; "" for a new one. Until it has a member, the spec can name another."""
+    """Return the version in the record, or "" for a new cluster. Until the cluster has a member, the spec can override it."""
     kept = record.kubernetes_version if record else ""
     return kept if record and kept and (record.founded or allows(spec.kubernetes.version, kept)) else ""
 
 
 def version_of(spec: ClusterSpec, record: Record | None = None, chosen: str = "") -> str:
-    """Return the cluster's version; for a new one `chosen`, or else the newest known one. Raises ConfigError."""
+    """Return the cluster's version. A new cluster gets `chosen`, or else the newest known version. Raises ConfigError."""
     return recorded_version(spec, record) or chosen or resolve_version(spec, spec.kubernetes.version)
 
 
 def resolve_version(spec: ClusterSpec, asked: str) -> str:
-    """Return the newest known version for a minor or an exact one; of a newer minor, its first. Raises ConfigError."""
+    """Resolve a minor or exact version to the newest known match. An unlisted newer minor gives `.0`. Raises ConfigError."""
     distribution = registry.distribution(spec.kubernetes.distribution)
     known = distribution.versions()
     first = distribution.release(f"{asked}.0") if is_minor(asked) else ""
@@ -62,7 +62,7 @@ def kept_minor(record: Record | None, spec_file: Path | str, distribution: str) 
 
 
 def with_kept_minor(loaded: Loaded, record: Record | None) -> Loaded:
-    """Return the spec with `kept_minor` in place of the default."""
+    """If the spec names no version, replace the default with the minor of the cluster or of sloth.lock."""
     if not loaded.omits_version:
         return loaded
     minor = kept_minor(record, loaded.files[0], loaded.spec.kubernetes.distribution)
@@ -70,7 +70,7 @@ def with_kept_minor(loaded: Loaded, record: Record | None) -> Loaded:
 
 
 def pinned_version(loaded: Loaded) -> str:
-    """Return the version in sloth.lock that the spec allows; "" if there is none. Of several, later ones are for upgrades."""
+    """Return the oldest version in sloth.lock that the spec allows, or "". Later versions are there for upgrades."""
     kubernetes = loaded.spec.kubernetes
     pinned = listed_versions(peek_lock(loaded.files[0]).entries, kubernetes.distribution)
     return next((version for version in reversed(pinned) if allows(kubernetes.version, version)), "")

@@ -31,13 +31,13 @@ _WAYS = {
 
 
 def target() -> Path:
-    """File for new entries: the first existing one in $KUBECONFIG, else the last."""
+    """Return the file for new entries: the first file in $KUBECONFIG that exists, or else the last file listed."""
     listed = paths()
     return next((path for path in listed if exists(path)), listed[-1])
 
 
 def merge(kubeconfig: str) -> tuple[Path, list[str]]:
-    """Merge the cluster, user and context into the files that contain them, else into `target`, and select the context.
+    """Merge the cluster, user and context into the files that contain them, or else the target file. Select the context.
 
     Returns the file with the current context, and notes for the user. Raises StateError.
     """

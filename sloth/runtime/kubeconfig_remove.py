@@ -28,7 +28,7 @@ def remember(folder: Path, path: Path) -> None:
 
 
 def remembered_files(folder: Path) -> list[Path]:
-    """Files passed to `remember`."""
+    """Return the kubeconfig files into which the cluster was merged."""
     try:
         return [Path(line) for line in (folder / _MEMORY).read_text("utf-8").splitlines()]
     except (OSError, ValueError):
@@ -41,7 +41,7 @@ def forget(folder: Path) -> None:
 
 
 def remove_cluster(kubeconfig: str, others: Iterable[Path] = ()) -> list[str]:
-    """Remove the cluster from kubectl's files and from `others`. Returns notes, also about leftovers."""
+    """Remove the cluster from kubectl's files and from `others`. Return notes for the user, including any leftover entries."""
     new = load(kubeconfig)
     if not new.get("clusters") or not new.get("users"):
         return []
@@ -64,14 +64,14 @@ class _Gone:
     cluster: Mapping[str, str]
 
     def is_meant(self, documents: Iterable[Edited]) -> bool:
-        """Whether the name belongs to this cluster in that file, by its address or authority."""
+        """Return whether the entry with this name in `documents` has the deleted cluster's address or CA."""
         named = [each for document in documents for each in entries(document, "clusters") if each.get("name") == self.name]
         there = (named[0].get("cluster") or {}) if named else {}
         keys = self.cluster.keys() & {"server", "certificate-authority-data"}
         return any(there.get(key) == self.cluster[key] for key in keys)
 
     def contexts(self, document: Edited, *, ours: bool = True) -> list[str]:
-        """Contexts of this cluster with sloth's user, under any name; or those with other users."""
+        """Return this cluster's contexts, under any name, that use sloth's user, or another user if `ours` is false."""
         pairs = [(each["name"], each.get("context") or {}) for each in entries(document, "contexts") if each.get("name")]
         return [name for name, to in pairs if to.get("cluster") == self.name and (to.get("user") == self.user) is ours]
 

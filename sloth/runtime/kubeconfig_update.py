@@ -32,7 +32,7 @@ _Entry = Mapping[str, Any]  # the `cluster` of a kubeconfig
 
 @dataclass(frozen=True, kw_only=True)
 class KubeconfigUpdate:
-    """What has become of the API's address and of the user's kubeconfigs."""
+    """The result of updating the user's kubeconfigs to the API's current address."""
 
     server: str = ""
     former_server: str = ""  # "" if the address has not changed
@@ -43,7 +43,7 @@ class KubeconfigUpdate:
 
     @property
     def lines(self) -> list[str]:
-        """The news for the user; none after most runs."""
+        """The messages for the user. Empty after most runs."""
         moved = [f"the API's address has changed from {self.former_server} to {self.server}"] if self.former_server else []
         return [
             *moved,
@@ -61,14 +61,14 @@ def track_api_address(options: Options, record: Record) -> None:
 
 
 def remember_address(folder: Path, server: str) -> None:
-    """Make this the last of the API's addresses."""
+    """Store `server` as the newest entry in the list of the API's addresses."""
     known = _read_addresses(folder) or []
     if known[-1:] != [server]:
         _write_addresses(folder, [*(each for each in known if each != server), server])
 
 
 def update_kubeconfigs(options: Options, record: Record) -> KubeconfigUpdate:
-    """Give sloth's own entries the record's address. Users and contexts stay; a file that cannot be changed is only reported."""
+    """Set the record's address in sloth's cluster entries. Users and contexts stay. An unchangeable file is only reported."""
     wanted = _recorded_entry(record)
     if not wanted or options.dry_run is not None:
         return KubeconfigUpdate()

@@ -1,4 +1,4 @@
-"""The warning of commands that work only on running machines."""
+"""Warns about the nodes that a command skips because their machines are not running."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.model.options import Options
 
 
 def warn_of_left_out(options: Options, leases: Sequence[Lease]) -> tuple[str, ...]:
-    """Name these nodes to the user, and return the warnings for the outcome."""
+    """Warn that the nodes in `leases` are not running and are skipped. Return the warnings for the outcome."""
     if not leases:
         return ()
     warning = f"not running, and left out: {', '.join(lease.name for lease in leases)}"

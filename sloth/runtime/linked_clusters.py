@@ -1,4 +1,4 @@
-"""Reads the clusters that a spec links to: from their records, or from files. Writes nothing of theirs."""
+"""Reads the clusters that a spec links to, from their records or from exported files. Never changes those clusters."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.runtime.spec import known_clusters, known_spec, state_of
 
 
 def other_record(options: Options, name: str) -> Record | None:
-    """Raises SlothError."""
+    """Load the record of another cluster. Return None if the cluster is unknown or has no applied spec. Raises SlothError."""
     record = state_of(options, name).load() if name in known_clusters(options) else None
     return record if record and record.document else None
 
@@ -36,7 +36,7 @@ def ranges_in_use(options: Options, *, besides: str) -> list[str]:
 
 
 def read_export(folder: Path | None, link: LinkSpec) -> LinkedCluster:
-    """The file that the link names, in the spec's folder. Raises ConfigError, UsageError."""
+    """Read the linked cluster from the file that `link` names, in the spec's directory. Raises ConfigError or UsageError."""
     if folder is None:
         raise UsageError("usage/no-spec", f"{link.file} lies beside the spec, whose file is not at hand", hint="sloth up")
     path = folder / link.file

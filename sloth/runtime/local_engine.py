@@ -9,7 +9,10 @@ from sloth.model.spec import ClusterSpec
 
 
 def refuse_unsupported_engines(spec: ClusterSpec, record: Record) -> None:
-    """Raise the problem of a provider that is to create its first nodes. One that has members is known to work."""
+    """Raise a provider's error about the container engine.
+
+    A provider that already has members is known to work and is skipped.
+    """
     proven = {lease.provider for lease in record.leases if record.node(lease.name).joined}
     for name in dict.fromkeys(pool.provider for pool in spec.pools if pool.provider not in proven):
         provider = registry.provider(name)

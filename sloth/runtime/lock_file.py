@@ -27,7 +27,7 @@ def lock_path(loaded: Loaded) -> Path | None:
 
 
 def peek_lock(spec_file: Path | str) -> Lock:
-    """Read the lock beside a spec. A damaged one counts as empty: the commands that install something report it."""
+    """Read sloth.lock beside a spec. A damaged file counts as empty, because the commands that install something report it."""
     from sloth.artifacts.lock import Lock, read_lock
 
     file = Path(spec_file)

@@ -21,7 +21,7 @@ _RETRY_SECONDS = 5.0
 
 
 def retry_while_locked(options: Options, work: Callable[[], T]) -> T:
-    """Return the result of `work`, which must load the state itself. Raises SlothError."""
+    """Call `work`, and retry while another run holds the lock. `work` must load the state itself. Raises SlothError."""
     wait = options.lock_wait
     while True:
         try:
@@ -37,7 +37,7 @@ def retry_while_locked(options: Options, work: Callable[[], T]) -> T:
 
 
 def run_later_step(options: Options, work: Callable[[], T]) -> T:
-    """Run a step of a command that has already changed something, so that a lock or a newer state repeats only this step."""
+    """Run a later step of a command that has already made changes. A held lock or a newer state repeats only this step."""
     options.lock_wait.end = None  # the earlier steps may have outlasted an earlier wait
     return restart_after_catch_up(lambda: retry_while_locked(options, work))
 
@@ -53,7 +53,7 @@ def require_unlocked(options: Options, loaded: Loaded) -> None:
 
 
 def _await_lock(options: Options, end: float) -> bool:
-    """Return whether the lock became free in time. Repeating the command instead would repeat its output and its questions."""
+    """Wait until `end` for the lock, and return whether it became free. Rerunning the command would repeat output and prompts."""
     from sloth.runtime.spec import known_spec
 
     while (left := end - time.monotonic()) > 0:

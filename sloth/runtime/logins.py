@@ -1,4 +1,4 @@
-"""How sloth logs in to the nodes of a cluster, and the keys that it makes."""
+"""Builds the SSH logins for a cluster's nodes, and generates keys."""
 
 from __future__ import annotations
 
@@ -32,7 +32,9 @@ def make_key(comment: str) -> tuple[Secret, str]:
 
 
 def login_for(node: Node, record: Record, spec: ClusterSpec, user: User | None = None, *, own_key: bool = False) -> Login:
-    """The cluster's own key and user, or the provider's settings for existing hosts. The caller adds host keys.
+    """Build a node's login from the cluster's key and user, or from the provider's settings for existing hosts.
+
+    The caller adds the host keys.
 
     With `own_key`, the user's keys take the place of the cluster's on the nodes that have the spec's keys.
     """
@@ -52,7 +54,7 @@ def login_for(node: Node, record: Record, spec: ClusterSpec, user: User | None =
 
 
 def with_own_keys(login: Login, user: User | None) -> Login:
-    """Offer the keys that ssh would, also to jump hosts."""
+    """Return the login with the keys that `ssh` would offer. The jump hosts get their keys in the same way."""
     from sloth.contracts.ssh_config import Destination, default_config, read_config
 
     destination = Destination(login.address or login.node, login.user, login.port)

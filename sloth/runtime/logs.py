@@ -1,4 +1,4 @@
-"""Where the logs of a cluster's runs are, and how many are kept."""
+"""Locates and rotates the log files of a cluster's runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Makes a run's adapter for the machines at one provider."""
+"""Creates the adapter through which a run manages the machines of one provider."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NOT_EQUIPPED = ("engine/no-cli", "engine/no-plugin", "cloud/no-sdk", "cloud/no-c
 
 
 def make_machines(context: OpenRun, provider: str, *, quiet: bool = False) -> Machines:
-    """Make the provider's adapter, or use the record if this computer lacks what that needs. Raises SlothError."""
+    """Create the provider's adapter. Fall back to the record if this computer lacks a requirement. Raises SlothError."""
     is_equipped = not own_node() or provider in list_node_providers(context.loaded.spec)
     if (context.command.needs_provider and is_equipped) or not has_recorded_machines(context.record, provider):
         return _make_adapter(context, provider, quiet=quiet)
@@ -45,7 +45,7 @@ def make_machines(context: OpenRun, provider: str, *, quiet: bool = False) -> Ma
 
 
 def require_provider(context: OpenRun, provider: str) -> None:
-    """Raise the reason why the record stands in for a provider, if it does."""
+    """If the run uses recorded machines because the provider is unavailable, raise the error that caused the fallback."""
     machines = context.machines(provider) if has_recorded_machines(context.record, provider) else None
     if isinstance(machines, RecordedMachines):
         raise machines.reason
@@ -68,7 +68,7 @@ def _try_login(machines: Machines) -> None:
 
 
 def _load_record(context: OpenRun, state: State) -> Record | None:
-    """Load the saved state. A dry run saves nothing, so add its goal, which names the spare and the replaced nodes."""
+    """Load the saved state. A dry run saves nothing, so add its pending change, which names the spare and replaced nodes."""
     record = state.load()
     return replace(record, goal=context.record.goal) if record and context.rehearsal else record
 

@@ -1,4 +1,4 @@
-"""Composition for managed clusters: the service, its tokens, and the exec entry of their kubeconfig."""
+"""Builds the Pulumi service, the token source and the kubeconfig's exec entry for a managed cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def engine_service(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> EngineService:
-    """Raises MachinesError, ConfigError or CredentialsError for missing requirements."""
+    """Build a managed cluster's Pulumi service. A missing requirement raises MachinesError, ConfigError or CredentialsError."""
     from sloth.clouds.access import access_of
     from sloth.clouds.public_address import public_address
     from sloth.pulumi.managed import EngineService
@@ -67,7 +67,7 @@ def tokens_of(options: Options, spec: ClusterSpec) -> Tokens:
 
 
 def recorded_tokens(options: Options, record: Record) -> Tokens:
-    """With the credentials that the recorded spec names."""
+    """Return the cluster's token source, which uses the credentials that the recorded spec names."""
 
     @cache
     def spec() -> ClusterSpec:
@@ -79,7 +79,7 @@ def recorded_tokens(options: Options, record: Record) -> Tokens:
 
 
 def for_this_machine(kubeconfig: str, options: Options, record: Record) -> str:
-    """With an exec entry that finds this sloth, this record and this login from any folder and any shell."""
+    """Rewrite the kubeconfig's exec entry so that it finds this sloth, the record and the login from any directory and shell."""
     import yaml
 
     from sloth.files.yaml_text import yaml_text
@@ -102,7 +102,7 @@ def for_this_machine(kubeconfig: str, options: Options, record: Record) -> str:
 
 
 def _login_variables(record: Record) -> dict[str, str]:
-    """Those of this process that select a login and are no secret: a profile, a project, paths."""
+    """Return the non-secret environment variables that select a cloud login, such as a profile, a project or a path."""
     from sloth.config.load import from_document
 
     service, cloud = plugins_of(from_document(record.document).spec)

@@ -1,4 +1,4 @@
-"""What the spec's mirror knows about versions. A mirror that fails is reported by the download, not here."""
+"""Reads version information from the spec's mirror. If the mirror fails, the later download reports the error."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from sloth.runtime.spec_search import find_spec_files, peek_spec
 
 
 def fetch_record(options: Options) -> None:
-    """Open a run, which fetches the state of a cluster that another computer has created. Raises SlothError."""
+    """Fetch the state of a cluster that another computer created, by opening a run. Raises SlothError."""
     from sloth.artifacts.lock import read_lock
 
     loaded = load(options)
@@ -26,7 +26,10 @@ def fetch_record(options: Options) -> None:
 
 
 def fetch_main_record(options: Options) -> None:
-    """Fetch the state that says whether an overlay without a name belongs to the main cluster. Loading reports a failure."""
+    """Fetch the main cluster's state, which shows whether an unnamed overlay belongs to that cluster.
+
+    A failure is ignored, because loading the spec reports it.
+    """
     files = find_spec_files(options)
     name, _, main = peek_spec(files, options.env)
     if main and not (peek_record(options, main) or peek_record(options, name) or peek_lock(files[0]).cluster(name)):
@@ -39,7 +42,10 @@ def fetch_main_record(options: Options) -> None:
 
 
 def fetch_if_missing(options: Options, name: str) -> None:
-    """Fetch if sloth.lock names the cluster. A failure is a warning: these commands must work when the cluster is lost."""
+    """Fetch a missing state if sloth.lock names the cluster.
+
+    A failure only warns, because the calling commands must work when the cluster is lost.
+    """
     if options.cluster or not any(peek_lock(file).cluster(name) for file in find_spec_files(options)[:1]):
         return
     record = peek_record(options, name)

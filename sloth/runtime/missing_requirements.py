@@ -1,4 +1,4 @@
-"""Lets `up` and `plan` name all that this computer lacks at once, and fetch it after a question."""
+"""Lets `up` and `plan` report all missing requirements of this computer at once, and offer to fetch them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _ALSO = "also missing:"
 
 
 def require_clouds(context: OpenRun) -> None:
-    """Offer to fetch what the run's clouds need, and raise the error of the first thing that is still missing."""
+    """Offer to fetch what the run's clouds need, then raise the error of the first requirement that is still missing."""
     clouds = _list_needed_clouds(context) if _applies_spec(context) else []
     missing = _list_missing(context, clouds)
     if any(each.fetch for each in missing) and can_ask(context.options) and context.options.user.is_terminal_only:
@@ -37,7 +37,7 @@ def require_clouds(context: OpenRun) -> None:
 
 
 def add_other_missing(error: SlothError, context: OpenRun) -> None:
-    """Add all else that is missing to the error about one missing thing."""
+    """If `error` reports one missing requirement, add all other missing requirements to its detail."""
     is_about_missing = error.code.startswith((*NOT_EQUIPPED, "dns/not-installed", "state/no-obstore", "state/no-boto3"))
     if not is_about_missing or not _applies_spec(context) or _ALSO in error.detail:
         return
@@ -70,7 +70,10 @@ def _list_clouds(context: OpenRun) -> list[Cloud]:
 
 
 def _list_needed_clouds(context: OpenRun) -> list[Cloud]:
-    """List the clouds for which the record cannot stand in, as it does for a colleague without a token."""
+    """List the clouds that have no recorded machines.
+
+    For other clouds the record suffices, as for a colleague without a token.
+    """
     return [cloud for cloud in _list_clouds(context) if not has_recorded_machines(context.record, cloud.name)]
 
 

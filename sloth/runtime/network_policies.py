@@ -1,4 +1,4 @@
-"""Whether a cluster of sloth's enforces NetworkPolicies."""
+"""Checks whether a cluster that sloth manages enforces NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from sloth.runtime.api_access import load_admin_kubeconfig
 
 
 def is_enforcing(record: Record) -> bool | None:
-    """Return None if sloth does not know the pod network. Raises ConfigError."""
+    """Return whether the cluster enforces NetworkPolicies, or None if the pod network is unknown. Raises ConfigError."""
     return enforces_policies(from_document(record.document).spec, record.addons)
 
 
 def explain_unenforced(options: Options) -> str:
-    """Say what the cluster lacks, or return "". Raises SlothError."""
+    """Return a message if the cluster does not enforce NetworkPolicies, or else "". Raises SlothError."""
     record, _ = load_admin_kubeconfig(options)
     if is_enforcing(record) is not False:
         return ""

@@ -15,7 +15,10 @@ from sloth.runtime.spec import state_of
 
 
 def load_newest_record(options: Options, loaded: Loaded) -> Record:
-    """Catch up if a control-plane node answers, and load the record. Raises StateError if it has diverged."""
+    """Load the record, after updating it from a control-plane node if one responds.
+
+    Raises StateError if the two have diverged.
+    """
     state = state_of(options, loaded.spec.name)
     record = state.load() or Record(cluster=loaded.spec.name)
     if not (record.founded and record.history):

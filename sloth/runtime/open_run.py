@@ -1,4 +1,4 @@
-"""What the parts of `run_context` see of a `RunContext`, whose module imports them."""
+"""Defines the protocol of `RunContext` for its helper modules, which cannot import `RunContext` without an import cycle."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class OpenRun(Protocol):
-    """`RunContext` describes each member."""
+    """The interface of a run in progress. `RunContext` implements it and documents each member."""
 
     command: Command
     options: Options

@@ -49,7 +49,7 @@ def find_login_keys(spec: ClusterSpec) -> dict[str, KeyFile]:
 
 
 def find_all_keys(spec: ClusterSpec) -> dict[str, KeyFile]:
-    """Add the other keys in ~/.ssh, because a new computer may lack the SSH configuration that names them."""
+    """Return the login keys and all other keys in ~/.ssh. A new computer may lack the SSH configuration that names them."""
     return _read_keys(sorted(Path("~/.ssh").expanduser().glob("*"))) | find_login_keys(spec)
 
 

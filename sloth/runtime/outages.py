@@ -1,4 +1,4 @@
-"""The outage in commands: the prediction before the first change, and what is left of it in the result."""
+"""Predicts a command's workload outages before the first change, and reports the remaining outages in the result."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def find_outages(context: RunContext, steps: Sequence[NodeStep]) -> Outages:
-    """Predict the outage of these steps. Where the API cannot be asked, the result says that it is unknown."""
+    """Predict the outages that `steps` cause. If the API cannot be queried, the result is marked as unknown."""
     if not any(isinstance(step, Leave) and step.nodes for step in steps):
         return Outages()
     phase = PredictOutages(steps)
@@ -27,7 +27,7 @@ def find_outages(context: RunContext, steps: Sequence[NodeStep]) -> Outages:
 
 
 def announce_outages(context: RunContext, outages: Outages, *, asks: bool) -> str:
-    """Keep them for the result. Returns the lines that precede the question; a run that `asks` none warns instead."""
+    """Store `outages` for the result. If `asks`, return the text to show before the prompt. Otherwise emit it as warnings."""
     context.outages = outages
     for line in () if asks else outages.lines:
         context.warn(line)
@@ -35,7 +35,7 @@ def announce_outages(context: RunContext, outages: Outages, *, asks: bool) -> st
 
 
 def describe_outage(context: RunContext) -> dict[str, Any]:
-    """Return the fields of a result: what the run has announced, and the pods that its drains have left without a node."""
+    """Return the result's fields for the announced outages and for the pods that the run's drains left without a node."""
     return {"outage": context.outages.as_dict(), "pending": _find_pending(context).as_dict()}
 
 

@@ -1,4 +1,4 @@
-"""Keeps each overlay with its cluster, and names the secrets that an environment still shares with the main cluster."""
+"""Ensures that an overlay stays with its cluster, and lists the secrets that an environment shares with the main cluster."""
 
 from __future__ import annotations
 

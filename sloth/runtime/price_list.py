@@ -1,4 +1,4 @@
-"""Reads a cloud's price list over HTTPS: `sloth init` runs before the engine and the cloud's SDK are installed."""
+"""Reads a cloud's price list over HTTPS, because `sloth init` runs before Pulumi and the cloud's SDK are installed."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _HOURS = 730  # of an average month
 
 @dataclass
 class _Source:
-    """Where a cloud's list is, and the token for it."""
+    """The address of a cloud's price list, and the token that the list needs."""
 
     cloud: Cloud
     spec: ClusterSpec = field(default_factory=lambda: ClusterSpec(name="prices"))
@@ -56,7 +56,7 @@ class _Source:
         return url.strip().rstrip("/") + path if url.strip() else ""
 
     def find_api(self) -> str:
-        """Return the address to ask. Raises MachinesError."""
+        """Return the URL of the price API. Raises MachinesError."""
         api = self.endpoint or self.cloud.price_api
         if not is_allowed(api):
             raise _unreadable(self.cloud, "its address is not https")
@@ -76,7 +76,7 @@ class _Source:
 
 @dataclass
 class _Known:
-    """What this process has read of one list."""
+    """The prices that this process has read from one price list."""
 
     since: float = field(default_factory=time.monotonic)
     whole: Catalogue | None = None
@@ -88,7 +88,10 @@ _known: dict[tuple[str, str], _Known] = {}  # by cloud and cluster
 
 
 def price_list(cloud: Cloud) -> Catalogue | None:
-    """Sizes with their prices where they are available; None without such a list. Raises CredentialsError, MachinesError."""
+    """Fetch the sizes with their prices at the locations that offer them. Return None if the cloud has no such list.
+
+    Raises CredentialsError or MachinesError.
+    """
     with _reading(cloud):
         listed = cloud.price_list(partial(_get, _Source(cloud)))
     if listed is None:
@@ -101,13 +104,16 @@ def price_list(cloud: Cloud) -> Catalogue | None:
 
 
 def monthly_price(cloud: Cloud, location: str, size: str) -> float | None:
-    """US dollars for one machine of a cloud that charges by the hour; None if it names no price. Raises as `price_list`."""
+    """Fetch the monthly price in US dollars of one machine that is billed by the hour. Return None if the cloud lists no price.
+
+    Raises CredentialsError or MachinesError.
+    """
     with _reading(cloud):
         return _per_month(cloud.hourly(partial(_get, _Source(cloud)), location, size))
 
 
 def find_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, log_in: Callable[[], str] = str) -> PriceList:
-    """Read at least the wanted prices, also of sold-out sizes. A list that fails or is slow gives a `failure`, not an error.
+    """Read at least the `wanted` prices, including sold-out sizes. A slow or failing list sets `failure` instead of raising.
 
     `log_in` returns the engine's token, for a list that needs it.
     """
@@ -134,7 +140,7 @@ def find_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, log_in: Callabl
 
 
 def fits_control_plane(size: Size) -> bool:
-    """Whether it can be a control-plane node with the default image."""
+    """Return whether a machine of this size can be a control-plane node with the default image."""
     minimum = HostNeeds().control_plane
     return bool(size.prices) and size.architecture == "amd64" and size.cpus >= minimum.cpus and size.memory >= minimum.memory
 
@@ -154,7 +160,10 @@ def _read_missing(source: _Source, known: _Known, missing: Mapping[tuple[str, st
 
 
 def _wait_for(read: Callable[[], T], seconds: float) -> T:
-    """Return the result, or raise TimeoutError. A socket's timeout covers neither DNS nor an answer that trickles."""
+    """Call `read`, and raise TimeoutError after `seconds`.
+
+    A socket's timeout covers neither DNS nor a slowly arriving response.
+    """
     result: Future[T] = Future()
 
     def run() -> None:

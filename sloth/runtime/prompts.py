@@ -1,4 +1,4 @@
-"""The user of a command: progress on stderr, answers from stdin. Views are imported when a run needs them."""
+"""Interacts with the user: writes progress to stderr and reads answers from stdin. Views are imported only when needed."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ _ONE_QUESTION = RLock()
 
 
 def say(text: str) -> None:
-    """Print a line that stays to stderr."""
+    """Print a permanent line to stderr."""
     _get_display().print(lambda: sys.stderr.write(printable(text, lines=True) + "\n"))
 
 
 def fit_to_terminal(text: str) -> str:
-    """Return sentences for stderr, broken between words if that is a terminal."""
+    """Prepare text for stderr. If stderr is a terminal, wrap the text between words."""
     text = printable(text, lines=True)
     if not _is_on_terminal():
         return text
@@ -45,7 +45,7 @@ def fit_to_terminal(text: str) -> str:
 
 
 def read_answer(prompt: str) -> str:
-    """Ask on stderr, and return the line with its end. What is printed next begins on a new line."""
+    """Write `prompt` to stderr, and return the input line with its newline. Later output always starts on a new line."""
     line = ""
     try:
         sys.stderr.write(prompt)
@@ -58,7 +58,7 @@ def read_answer(prompt: str) -> str:
 
 
 def with_terminal(options: Options) -> Options:
-    """Return the options with the user of this process's standard streams, who then also answers for its logins."""
+    """Return the options with a user on this process's standard streams. That user also answers the process's login prompts."""
     if SHOWN_LOSSES in os.environ:
         options = replace(options, shown_losses=frozenset(os.environ[SHOWN_LOSSES].split()))
     PROCESS.user = TerminalUser(options)
@@ -82,7 +82,7 @@ class _WarningList:
 
 
 class _InEnvironment:
-    """Passes events on, with the environment in the commands that they advise."""
+    """A listener that adds the selected environment to the commands in notes and warnings, and forwards all events."""
 
     def __init__(self, listener: EventListener, options: Options) -> None:
         self._listener, self._options = listener, options
@@ -96,7 +96,7 @@ class _InEnvironment:
 
 
 class TerminalUser(User):
-    """Sees stderr, and can answer if stdin is a terminal."""
+    """A user who reads stderr, and who can answer questions if stdin is a terminal."""
 
     def __init__(self, options: Options) -> None:
         self._options = options
@@ -151,7 +151,7 @@ class TerminalUser(User):
 
     @cached_property
     def _console(self) -> Console:
-        """One for all runs: only the console that draws the picture can print above it."""
+        """The console that all runs share, because only the console that draws the live display can print above it."""
         from sloth.terminal.console import stderr
 
         return stderr(self._options)
@@ -200,7 +200,7 @@ class TerminalUser(User):
 
     @contextmanager
     def _asking(self) -> Iterator[None]:
-        """Show all that bears on the answer, and then nothing more."""
+        """Flush all output that may affect the answer, then pause the display while the question is open."""
         with _ONE_QUESTION:
             _get_display().settle()
             self._release_warnings("")
@@ -209,7 +209,7 @@ class TerminalUser(User):
                 yield
 
     def _release_warnings(self, ending: str) -> None:
-        """Print the postponed warnings that the ending lacks."""
+        """Print the postponed warnings, except those that the final output `ending` already contains."""
         if not (self._told and self._told.postponed):
             return
         from sloth.terminal.alike import generalize, group_alike
@@ -229,7 +229,7 @@ class TerminalUser(User):
 
 
 def _discard_typed_keys() -> None:
-    """Keep what was typed during a long step from answering a question that nobody has read yet."""
+    """Discard pending input, so that keys typed during a long step do not answer a question that nobody has read."""
     with suppress(ImportError):  # on Windows
         import termios
 
@@ -244,7 +244,7 @@ def _is_on_terminal() -> bool:
 
 @contextmanager
 def _ending_at_ctrl_c() -> Iterator[None]:
-    """Let the first Ctrl-C end a question. A run would only note it, and go on waiting for the answer."""
+    """Let the first Ctrl-C abort a question. A run's own handler would only note the signal and keep waiting for the answer."""
     import signal
 
     if current_thread() is not main_thread():

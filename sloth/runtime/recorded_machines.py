@@ -1,4 +1,4 @@
-"""Stands in for a provider that this computer cannot ask."""
+"""Supplies the machines from the record when this computer cannot query their provider."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ _NOT_FOR_PROVIDERS = tuple(
 
 
 def has_recorded_machines(record: Record, provider: str) -> bool:
-    """Return whether the record has the machine of every node that has had one there. Else one would seem to be gone."""
+    """Return whether the record has the machine of each node that had one at `provider`. A missing machine would seem deleted."""
     nodes = [record.node(lease.name) for lease in record.leases if lease.provider == provider]
     return any(node.machine for node in nodes) and all(node.machine for node in nodes if node.host_keys or node.joined)
 
 
 @dataclass(frozen=True)
 class RecordedMachines(Machines):
-    """Reports the recorded machines as running. Whatever needs the provider raises `reason`."""
+    """Reports the recorded machines as running. Every operation that needs the provider raises `reason`."""
 
     context: OpenRun
     provider: str
@@ -68,7 +68,7 @@ class RecordedMachines(Machines):
         return self.balanced()
 
     def balanced(self) -> str:
-        """Return the recorded kubeconfig's address, so that it stays."""
+        """Return the API address from the recorded kubeconfig, so that the address does not change."""
         kubeconfig = self.context.record.kubeconfig
         if kubeconfig is None:
             raise self.reason
@@ -91,7 +91,7 @@ class RecordedMachines(Machines):
         raise self.reason
 
     def protected(self, names: Sequence[str]) -> NoReturn:
-        """Refuse a removal before its node is drained."""
+        """Raise `reason`, so that a removal is refused before its node is drained."""
         raise self.reason
 
     def disks(self) -> NoReturn:

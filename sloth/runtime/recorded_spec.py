@@ -1,4 +1,4 @@
-"""The spec and sloth.lock for a sloth that has only the record."""
+"""Recreates the spec file and sloth.lock from the record, for a process that has only the record."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.runtime.lock_file import LOCK
 
 
 def laid_out(record: Record, folder: Path, document: Mapping[str, Any] | None = None) -> Loaded:
-    """Write the spec of the last `up`, or `document`, into that folder, with its sloth.lock."""
+    """Write the spec of the last `up`, or `document`, and its sloth.lock into `folder`. Return the loaded spec."""
     path = folder / "sloth.yaml"
     path.write_text(json.dumps(document or record.document), encoding="utf-8")
     if record.pins:

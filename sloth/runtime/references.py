@@ -1,4 +1,4 @@
-"""Reads what a spec refers to at the start of a run."""
+"""Resolves the secrets that a spec refers to at the start of a run."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ SILENT_KINDS = ("env", "file")  # the others run a program or ask a server, and 
 
 
 def require_cloud_addon_secrets(loaded: Loaded) -> None:
-    """Raise CredentialsError if a variable or file of a cloud's addon is missing, and ConfigError if no pod can use it."""
+    """Check the cloud addons' secrets.
+
+    Raises CredentialsError if a variable or file is missing, ConfigError if pods cannot use it.
+    """
     for addon_spec in loaded.spec.addons:
         if addon_spec.enabled and provider_of(addon_spec):
             for name in filter(addon_spec.values.get, addon_of(addon_spec).secrets()):
@@ -48,7 +51,10 @@ def _refuse_unfit_secret(addon_spec: AddonSpec, name: str, secret: Secret) -> No
 
 
 def read_references(loaded: Loaded, command: Command) -> None:
-    """A missing password or extra must end the run before a machine is created. Raises CredentialsError, ConfigError."""
+    """Resolve the command's secrets now, so that a missing password or extra stops the run before a machine is created.
+
+    Raises CredentialsError or ConfigError.
+    """
     dns = loaded.spec.network.dns
     if command.lifecycle == "creates" and is_octodns(dns.provider):
         load_provider(dns.provider, dns.options)

@@ -9,7 +9,7 @@ from sloth.model.options import Options
 
 
 def report(error: BaseException, options: Options, *, brief: str = "") -> int:
-    """Print an error in the selected format and return its exit code. As text, `brief` takes its place."""
+    """Print an error in the selected format, and return its exit code. In text output, `brief` replaces the full error."""
     from contextlib import nullcontext
 
     from sloth.terminal.actions_view import annotate, no_commands, on_actions
@@ -35,7 +35,10 @@ def report(error: BaseException, options: Options, *, brief: str = "") -> int:
 
 
 def as_failure(error: BaseException) -> SlothError | ManyErrors:
-    """Convert any exception to a SlothError: Ctrl-C to Interrupted, known system errors, everything else to a defect."""
+    """Convert an exception to a SlothError.
+
+    Ctrl-C becomes Interrupted, known OS errors are explained, and the rest are defects.
+    """
     if isinstance(error, (SlothError, ManyErrors)):
         return error
     if isinstance(error, KeyboardInterrupt):

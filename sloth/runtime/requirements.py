@@ -1,4 +1,4 @@
-"""Checks what this computer needs for a spec: engine, SDKs, plugins, credentials and secrets. `up` and `doctor` share it."""
+"""Checks what this computer needs for a spec: Pulumi, SDKs, plugins, credentials and secrets. Used by `up` and `doctor`."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _EVERY = 10.0  # seconds between two lines about one download
 
 @dataclass(frozen=True, kw_only=True)
 class Requirement:
-    """One thing that is needed. It is met if there is no `error`."""
+    """Something that this computer needs for a spec. The requirement is met if there is no `error`."""
 
     id: str
     title: str
@@ -50,7 +50,7 @@ class Requirement:
 
 
 def check_programs(clouds: Sequence[Cloud], locks: Sequence[Path], network: NetworkSpec) -> list[Requirement]:
-    """Check the engine, and each cloud's SDK and plugin, in the order to fetch them. Plugins are pinned in `locks`."""
+    """Check Pulumi, and each cloud's SDK and plugin, in the order in which to fetch them. Plugins are pinned in `locks`."""
     found = [_check_engine(network)] if clouds else []
     for cloud in clouds:
         sdk = _check_sdk(cloud)
@@ -59,7 +59,7 @@ def check_programs(clouds: Sequence[Cloud], locks: Sequence[Path], network: Netw
 
 
 def check_logins(clouds: Iterable[Cloud], loaded: Loaded) -> Iterator[Requirement]:
-    """Check that credentials are set, where that can be told without asking anybody."""
+    """Check that each cloud's credentials are set, if that is possible without a prompt, a program or a server."""
     asking = {each.path[:3] for each in list_references(loaded.raw) if each.kind not in SILENT_KINDS}
     for cloud in clouds:
         if not cloud.finds_login and ("spec", "providers", cloud.name) not in asking:
@@ -71,7 +71,10 @@ def check_logins(clouds: Iterable[Cloud], loaded: Loaded) -> Iterator[Requiremen
 
 
 def check_spec(loaded: Loaded, of_clouds: Sequence[Requirement]) -> list[Requirement]:
-    """List the missing libraries, variables and files of the spec's other parts, without those that a cloud lacks too."""
+    """List the libraries, variables and files that the rest of the spec needs and lacks.
+
+    Omit what `of_clouds` already reports.
+    """
     named = {name for each in of_clouds if each.error for name in each.names}
     return [each for each in (*_check_extras(loaded), *_check_references(loaded)) if not named.issuperset(each.names)]
 
@@ -167,7 +170,7 @@ def _check_references(loaded: Loaded) -> Iterator[Requirement]:
 
 
 def _report_to(say: Say) -> Emit:
-    """Print the events of a download or build occasionally."""
+    """Return a callback that passes the events of a download or build to `say`, with progress limited to occasional lines."""
     last = 0.0
 
     def report(event: Event) -> None:

@@ -1,4 +1,4 @@
-"""Starts a command again after its computer has caught up: all that it had planned came from the old state."""
+"""Restarts a command after this computer has fetched a newer state, because the command's plan was based on the old state."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _MAX_RESTARTS = 3
 
 
 def restart_after_catch_up(work: Callable[[], T]) -> T:
-    """Return the result of `work`, which must load the spec and the record itself."""
+    """Call `work`, and call it again if the state was updated meanwhile. `work` must load the spec and the record itself."""
     for _ in range(_MAX_RESTARTS):
         try:
             return work()

@@ -81,7 +81,7 @@ def _summarize(failure: BaseException) -> str:
 
 
 def _complete_hints(error: BaseException, options: Options) -> None:
-    """So that they can be typed as they stand, also after `-f` or `--cluster`."""
+    """Add options such as `-f` or `--cluster` to the errors' hints, so that the hinted commands can be run as shown."""
     from sloth.errors import Interrupted, flat
     from sloth.hints import continue_command, with_environment, with_options
 
@@ -125,7 +125,7 @@ def _drop_output() -> None:
 
 
 def show_outcome(options: Options, outcome: Outcome) -> None:
-    """Print an outcome in the selected format. One without a kind was printed already."""
+    """Print an outcome in the selected format. An outcome without a kind has already been printed."""
     if not outcome.kind:
         return
     if options.output == "json":

@@ -1,4 +1,4 @@
-"""Adds to the errors that end a run what only the run knows."""
+"""Adds details and hints from a run's context to the errors that end the run."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def completing_errors(context: OpenRun, log: LogFile | None) -> Iterator[None]:
 
 
 def complete_errors(error: BaseException, context: OpenRun, log: LogFile | None) -> None:
-    """Complete the errors that end a run, and log those that are defects."""
+    """Add details and hints from the run's context to the errors that end a run, and log unexpected exceptions."""
     if not isinstance(error, (SlothError, ManyErrors)):
         _log.error("%s ended with %s", context.adapters.verb, type(error).__name__, exc_info=error)
     for each in flat([error]):
@@ -57,7 +57,7 @@ def complete_errors(error: BaseException, context: OpenRun, log: LogFile | None)
 
 
 def _complete(error: SlothError, context: OpenRun) -> None:
-    """Add what only the run knows to an error."""
+    """Adjust one error's summary, detail and hint with information from the run's context."""
     if context.command.lifecycle == "creates":
         advise_removing_first(error, context.loaded.spec, context.record)
     if error.code in _NOT_RUNNING and context.is_switched_off():
@@ -97,7 +97,7 @@ def _awaits_first_up(error: SlothError, context: OpenRun) -> bool:
 
 
 def _advise_refresh(error: SlothError, record: Record) -> None:
-    """Point to the refresh where a login has failed, and the node may only be newer than the record."""
+    """Suggest a state refresh after a failed login, because the node may just be newer than the record."""
     is_created = bool(record.node(error.where).host_keys)
     if error.code == "connect/host-key-mismatch" and error.hint != REFRESH and (is_created or is_unchecked_import(record)):
         error.detail = "\n".join([error.detail, error.hint, "the state may be older than the node"]).strip()

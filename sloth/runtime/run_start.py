@@ -1,4 +1,4 @@
-"""What a run settles and says about its spec before the first phase."""
+"""Finalizes and checks a run's spec before the first phase, and collects the warnings about that spec."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def with_offered_minor(options: Options, loaded: Loaded, record: Record, adapter
 
 
 def _list_minors(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> tuple[str, list[str]]:
-    """Return who limits the choice, and its minors; none if nobody does."""
+    """Return the name of the managed service or mirror that limits the versions, and its minors. No minors means no limit."""
     distribution = loaded.spec.kubernetes.distribution
     if service := registry.managed(distribution):  # it gets a minor weeks after the release, region by region
         from sloth.runtime.managed import engine_service
@@ -86,7 +86,10 @@ def spec_warnings(options: Options, loaded: Loaded, record: Record, command: Com
 
 
 def _refuse_even_founding(loaded: Loaded, record: Record) -> None:
-    """Raise ConfigError if the first `up` was cut off, and the spec has since lost a control-plane node: none was retired."""
+    """Raise ConfigError if a new cluster has an even number of control-plane nodes.
+
+    This happens if the first `up` was interrupted and the spec then lost a node, which was never retired.
+    """
     total = sum(pool.count for pool in loaded.spec.pools if pool.role == "control-plane")
     if total and total % 2 == 0 and not record.founded:
         summary = f"a new cluster cannot have {total} control-plane nodes"

@@ -1,4 +1,4 @@
-"""Finds the newest patches of containerd and runc at the place from which the cluster gets its artifacts."""
+"""Finds the newest patch versions of containerd and runc at the source of the cluster's artifacts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Guards a cluster against a spec that is not the one which this computer has applied to it."""
+"""Protects a cluster from a spec other than the one that this computer has applied to the cluster."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 def guard_protection(options: Options, loaded: Loaded, consequence: str, *, code: str = "usage/protected") -> None:
-    """Refuse if the spec has `protect`, or if the cluster has it and this spec may not lift it. Raises SlothError."""
+    """Refuse if the spec sets `protect`, or if the cluster is protected and this spec may not lift that. Raises SlothError."""
     name = loaded.spec.name
     refuse_if_protected(loaded.spec, consequence, code=code)
     if not _is_protection_held(options, loaded, state_of(options, name).load()):
@@ -46,7 +46,7 @@ def guard_protection(options: Options, loaded: Loaded, consequence: str, *, code
 
 
 def settle_place(options: Options, loaded: Loaded, record: Record, *, changes: bool) -> Loaded:
-    """Refuse a second project that `changes` the cluster, and return the spec for the run. Raises SlothError."""
+    """If the run `changes` the cluster, refuse a spec from another project. Return the spec for the run. Raises SlothError."""
     name = loaded.spec.name
     if changes and loaded.spec.state and not options.state:
         _refuse_other_store(options, loaded)
@@ -96,7 +96,7 @@ def remember_unapplied(options: Options, loaded: Loaded) -> None:
 
 
 def list_place_warnings(options: Options, loaded: Loaded, record: Record, command: Command) -> list[str]:
-    """Name the cluster's first spec, and the cluster that this spec has named before."""
+    """Return warnings if the cluster was applied from another spec, or if this spec previously named another cluster."""
     name = loaded.spec.name
     if first := _find_first_spec(options, loaded, record):
         return [f"{name} exists, and its spec is {first}; if {loaded.files[0]} is for another cluster, change metadata.name"]
@@ -111,7 +111,10 @@ def list_place_warnings(options: Options, loaded: Loaded, record: Record, comman
 
 
 def _refuse_other_store(options: Options, loaded: Loaded) -> None:
-    """Raise UsageError if other files name another store: they probably mean a namesake, such as staging beside production."""
+    """Raise UsageError if other spec files name another state store.
+
+    They probably mean another cluster of the same name, such as staging beside production.
+    """
     root, name = data_root(options), loaded.spec.name
     first = find_remembered_spec(options, name)
     if not first or _resolve(first) == _resolve(loaded.files) or not _is_selected(options, loaded):
@@ -127,7 +130,10 @@ def _refuse_other_store(options: Options, loaded: Loaded) -> None:
 
 
 def _is_protection_held(options: Options, loaded: Loaded, record: Record | None) -> bool:
-    """Tell whether the applied `protect` holds against a spec without it. An edit of the applied files lifts it, as does Git."""
+    """Return whether the applied `protect` overrides a spec that lacks it.
+
+    Changing the applied files, by hand or with Git, lifts the protection.
+    """
     if loaded.spec.protect or loaded.copied or not (record and record.document.get("spec", {}).get("protect")):
         return False
     place = find_place(data_root(options), loaded.spec.name)

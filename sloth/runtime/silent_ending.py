@@ -1,4 +1,4 @@
-"""The ending of every command that has done its work without some nodes, or whose result does not work."""
+"""Completes the outcome of a command that skipped unreachable nodes, or whose changes do not work."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sloth.model.words import name_all, printable
 
 
 def with_errors(outcome: Outcome, errors: Sequence[SlothError]) -> Outcome:
-    """Make a command fail with these errors, after it has shown what it has done."""
+    """Return the outcome with `errors` as its failure, so that the command shows its results and then fails."""
     if not errors:
         return outcome
     failure = errors[0] if len(errors) == 1 else ManyErrors("changes do not work", errors)
@@ -25,7 +25,7 @@ def with_errors(outcome: Outcome, errors: Sequence[SlothError]) -> Outcome:
 
 
 def name_silent(outcome: Outcome, cluster: Cluster, *, then: str = "sloth up") -> Outcome:
-    """Add the silent nodes to an outcome: what waits for each, its error, and that error's exit code.
+    """Add the unreachable nodes to an outcome, with their missed changes, their errors and the resulting exit code.
 
     Call it last, when record and spec are saved. `then` is the command that catches a node up.
     """
@@ -44,7 +44,7 @@ def name_silent(outcome: Outcome, cluster: Cluster, *, then: str = "sloth up") -
 def explain_silence(
     cluster: Cluster, *, then: str = "sloth up", beside: SlothError | ManyErrors | None = None
 ) -> SlothError | ManyErrors | None:
-    """Return the failure of a run: the one that it had `beside` silent nodes, and theirs."""
+    """Return the failure of a run: the errors of the unreachable nodes, combined with the other failure `beside`."""
     names = cluster.silent_staying
     if not names:
         return beside
@@ -53,7 +53,7 @@ def explain_silence(
 
 
 def _describe_skipped(cluster: Cluster, then: str, options: Options) -> str:
-    """Return a line for each cause, the changes that wait, and one next step."""
+    """Summarize the skipped nodes: a line for each cause, the changes that the nodes still need, and the next step."""
     names = cluster.silent_staying
     causes = {name: flat([cluster.silent[name]])[0] for name in names}
     lines = []
@@ -82,7 +82,7 @@ def _list_waiting(name: str, cluster: Cluster) -> list[str]:
 
 
 def _explain(name: str, cluster: Cluster, then: str) -> SlothError:
-    """Return the node's error with its code, and with a summary that no view shortens: it says what waits."""
+    """Return an unreachable node's error with its original code. The missed changes go in the summary, which no view shortens."""
     (cause, *_) = flat([cluster.silent[name]])
     waiting = "; ".join(_list_waiting(name, cluster))
     summary = f"{cause.summary}; it was left as it is" + (f"\nwaiting for {name}: {waiting}" if waiting else "")

@@ -1,4 +1,4 @@
-"""Composition root: finds the spec and the state by the common options.
+"""Finds and loads the spec and the state that the common command-line options select.
 
 Commands get everything from this module. Heavy modules are imported inside functions.
 """
@@ -29,7 +29,10 @@ if TYPE_CHECKING:
 
 
 def data_root(options: Options) -> Path:
-    """Sloth's data directory on this machine: records (unless they are shared), key, journals and logs."""
+    """Return sloth's data directory on this machine.
+
+    It holds the records that are not shared, the key, operation logs and logs.
+    """
     from sloth.files.paths import data_dir
 
     return data_dir(options.state_dir)
@@ -41,7 +44,10 @@ def copies_folder(options: Options, cluster: str) -> Path:
 
 
 def load(options: Options, *, offline: bool = False, texts: Mapping[str, bytes] | None = None) -> Loaded:
-    """Load the spec that the options or the folder select. `offline`: ask no bucket. Raises SlothError."""
+    """Load the spec that the options or the current directory select. With `offline`, no bucket is contacted.
+
+    Raises SlothError.
+    """
     loaded = load_files(options, spec_files(options), options.env, offline=offline, texts=texts)
     if options.cluster not in ("", loaded.spec.name):
         raise UsageError(
@@ -60,7 +66,7 @@ def load(options: Options, *, offline: bool = False, texts: Mapping[str, bytes] 
 
 
 def load_to_show(options: Options) -> Loaded:
-    """Load the spec, also without access to its cluster. Raises SlothError."""
+    """Load the spec for display, even if the cluster's state is not accessible. Raises SlothError."""
     try:
         return load(options)
     except SlothError as error:
@@ -78,7 +84,10 @@ def load_files(
     offline: bool = False,
     texts: Mapping[str, bytes] | None = None,
 ) -> Loaded:
-    """Load a spec; without a version it gets that of its cluster. `offline`: ask no bucket for it. Raises SlothError."""
+    """Load a spec from `files`. A spec without a version gets its cluster's. With `offline`, no bucket is contacted.
+
+    Raises SlothError.
+    """
     from sloth.config.load import load as load_spec
 
     return load_spec(files, env=env or None, texts=texts, kept=_Recorded(options, files[0], offline))
@@ -86,7 +95,7 @@ def load_files(
 
 @dataclass(frozen=True)
 class _Recorded:
-    """Answers the questions of `sloth.config.tolerated.Kept` from the record."""
+    """Implements `sloth.config.tolerated.Kept` by reading the cluster's record."""
 
     options: Options
     spec_file: Path | str
@@ -106,7 +115,10 @@ class _Recorded:
         return str(record.document.get("spec", {}).get("backup", {}).get("to", "")) if record else ""
 
     def keeps_overlay(self, cluster: str, file: str, derived: str) -> bool:
-        """Raise SlothError if that is unknown: a guess would change the main cluster, or create a second one beside it."""
+        """Return whether the overlay `file` was applied to `cluster`.
+
+        Raises SlothError if that is unknown, because a guess would change the main cluster or create a second one.
+        """
         from sloth.runtime.lock_file import peek_lock
         from sloth.runtime.spec_place import list_applied_files, name_spec_files
 
@@ -135,7 +147,10 @@ class _Recorded:
 
 
 def list_installed_addons(options: Options, spec: ClusterSpec) -> list[str]:
-    """Return the names of a cluster's addons. If only the network could tell, all of the spec may be installed."""
+    """Return the names of a cluster's installed addons.
+
+    If the state is remote, assume that all the spec's addons are installed.
+    """
     if _state_is_remote(options, spec.name):
         return [addon.name for addon in spec.addons]
     record = peek_record(options, spec.name)
@@ -156,7 +171,7 @@ def _state_is_remote(options: Options, cluster: str) -> bool:
 
 
 def peek_record(options: Options, cluster: str) -> Record | None:
-    """Read a record if possible. Every run on the cluster reads it again, and reports why it cannot."""
+    """Read a cluster's record, or return None if that fails. Every run reads the record again and reports the error then."""
     if not (options.state or (data_root(options) / "clusters" / cluster).is_dir() or _peek_selected(options).state):
         return None
     try:
@@ -185,7 +200,7 @@ def _advise_file(cluster: str) -> str:
 
 
 def mirror_spec() -> Loaded:
-    """Spec for commands that work without one: the output of `sloth init`."""
+    """Return the spec that `sloth init` would write, for commands that also work without a spec."""
     import yaml
 
     from sloth.config.load import from_document
@@ -195,7 +210,7 @@ def mirror_spec() -> Loaded:
 
 
 def known_spec(options: Options) -> Loaded:
-    """The spec from the file, or with `--cluster` from that cluster's record."""
+    """Load the spec from its file or, with `--cluster`, from that cluster's record."""
     from sloth.config.load import from_document
 
     if not options.cluster:
@@ -230,7 +245,10 @@ def cluster_name(options: Options) -> str:
 
 
 def known_clusters(options: Options, *, deleted: bool = False) -> list[str]:
-    """Names of all clusters; with `deleted` also deleted ones that had backups. Raises UsageError, StateError."""
+    """Return the names of all clusters. With `deleted`, include deleted clusters that had backups.
+
+    Raises UsageError or StateError.
+    """
     from sloth.state.places import clusters_at
 
     root = data_root(options)
@@ -271,7 +289,10 @@ def state_address(options: Options, cluster: str) -> str:
 
 
 def find_state_option(options: Options, cluster: str) -> str:
-    """Return the `--state` that a later command needs in another folder: none if a pointer leads it. Raises SlothError."""
+    """Return the `--state` value that a later command needs in another directory, or "" if a pointer suffices.
+
+    Raises SlothError.
+    """
     return options.state or (state_address(options, cluster) if _find_local_address(options, cluster) is None else "")
 
 
@@ -294,7 +315,7 @@ def _peek_selected(options: Options) -> SpecHead:
 
 
 def state_of(options: Options, name: str) -> StoredState:
-    """State of that cluster. Raises UsageError, StateError."""
+    """Open the state of the cluster `name`. Raises UsageError or StateError."""
     name_cluster(name)
     return _open_state(options, name)
 

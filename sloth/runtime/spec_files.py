@@ -59,7 +59,7 @@ def collect_files(loaded: Loaded, max_bytes: int) -> SpecFiles:
 
 
 def find_own_spec(options: Options, cluster: str) -> Loaded | None:
-    """Load the files that the user named, else those of the last `up`, which may have had overlays, else the nearest."""
+    """Load the cluster's spec from the files that the user named, else those of the last `up` with overlays, else the nearest."""
     place = find_place(data_root(options), cluster)
     remembered = [Path(name) for name in place.files] if place else []
     here = [nearest] if (nearest := find_nearest_spec()) else []
@@ -107,7 +107,7 @@ def _list_referred(loaded: Loaded) -> list[str]:
 
 
 def _list_secret_files(loaded: Loaded, folder: Path) -> set[str]:
-    """A folder of manifests may contain them."""
+    """Return the real paths of the secret files that the spec refers to. A directory of manifests may contain those files."""
     names = [each.file for each in list_references(loaded.raw) if each.is_secret_file]
     return {os.path.realpath(folder / os.path.expanduser(name)) for name in names}
 
@@ -121,7 +121,7 @@ class _Collector:
     seen: set[str] = field(default_factory=set)
 
     def add(self, name: str) -> None:
-        """Add a file, a folder or a pattern; or note why not."""
+        """Add a file, a directory or a glob pattern. If that is not possible, note the reason in `left_out`."""
         if name.startswith(("/", "~")):
             self.found.left_out.append(f"{name}: not relative to the spec")
             return
@@ -171,7 +171,7 @@ class _Collector:
 
 
 def _list_bases(kustomization: bytes, folder: Path) -> Iterator[Path]:
-    """Yield what a kustomization names above its own folder."""
+    """Yield the existing paths that a kustomization refers to above its own directory."""
     with suppress(yaml.YAMLError):
         for text in _list_texts(yaml.safe_load(kustomization)):
             if text.startswith("../") and os.path.exists(folder / text):

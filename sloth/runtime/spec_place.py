@@ -1,4 +1,4 @@
-"""Where a cluster's spec is on this machine. It is not in the record, which other machines may share."""
+"""Remembers where a cluster's spec is on this machine. The location is not in the record, which other machines may share."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class SpecPlace:
 def remember_place(
     root: Path, cluster: str, files: Sequence[str], folder: Path | None = None, *, edits: Sequence[SpecEdit] = ()
 ) -> None:
-    """Note the files of a spec that came from files, and that contain the applied `edits`. A run does not fail for this."""
+    """Remember the location of a spec's `files`, which contain the applied `edits`. A failure to save does not fail the run."""
     with suppress(OSError):
         if all(Path(name).is_file() for name in files):
             # A subfolder in which the command ran may be gone tomorrow, so neither path leads through it.
@@ -50,13 +50,13 @@ def remember_place(
 
 
 def remember_applied(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> None:
-    """Note the files of a spec that a run has applied, unless they are a temporary copy."""
+    """Remember the location of a spec that a run has applied, unless its files are a temporary copy."""
     if not loaded.copied:
         remember_place(root, loaded.spec.name, loaded.files, edits=edits)
 
 
 def find_place(root: Path, cluster: str) -> SpecPlace | None:
-    """The place that was noted last, if its files still exist."""
+    """Return the remembered location of the cluster's spec, or None if its files no longer exist."""
     try:
         place = SpecPlace(**json.loads(_path(root, cluster).read_bytes()))
         return place if all(Path(name).is_file() for name in place.files) else None
@@ -65,7 +65,7 @@ def find_place(root: Path, cluster: str) -> SpecPlace | None:
 
 
 def list_places(root: Path) -> dict[str, SpecPlace]:
-    """Return the places whose files still exist, by cluster."""
+    """Return the remembered spec locations whose files still exist, by cluster name."""
     return {path.stem: place for path in sorted(root.glob("spec-places/*.json")) if (place := find_place(root, path.stem))}
 
 
@@ -76,7 +76,7 @@ def name_spec_files(files: Sequence[str]) -> list[str]:
 
 
 def name_below(path: Path, folder: Path) -> str:
-    """Return the path below the folder; "" if an export cannot have it."""
+    """Return `path` relative to `folder`, or "" if an export cannot contain that path."""
     from sloth.state.export_file import is_portable_path  # `sloth validate` does without the state's modules
 
     name = Path(os.path.relpath(path, folder)).as_posix()

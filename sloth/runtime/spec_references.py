@@ -14,7 +14,7 @@ _KINDS = ("env", "file", "command", "vault", "sops")
 
 @dataclass(frozen=True)
 class SpecReference:
-    """One reference. Of a command only the program is kept, because its arguments may be secret."""
+    """A reference in a spec. For a command, only the program's name is kept, because the arguments may be secret."""
 
     path: Path
     kind: str
@@ -22,14 +22,14 @@ class SpecReference:
 
     @property
     def file(self) -> str:
-        """The file that it reads, if any."""
+        """The file that the reference reads, or ""."""
         if self.kind == "sops":
             return self.target.rpartition("#")[0]
         return self.target if self.kind == "file" else ""
 
     @property
     def is_secret_file(self) -> bool:
-        """Whether it reads a login of the user's own, and no configuration for nodes. A SOPS file is encrypted."""
+        """Whether the reference reads a file with the user's credentials, not node configuration or an encrypted SOPS file."""
         is_authority = "certificateAuthorities" in self.path or "certificateAuthority" in self.path
         is_configuration = self.path[:3] == ("spec", "kubernetes", "config") or self.path[-1] == "content"
         return self.kind == "file" and not (is_authority or is_configuration)

@@ -1,4 +1,4 @@
-"""Finds the spec that a command means. No other module looks for sloth.yaml."""
+"""Finds the spec files that a command applies to. No other module searches for sloth.yaml."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ def find_spec_files(options: Options) -> tuple[Path, ...]:
 
 
 def names_cluster(options: Options) -> bool:
-    """Tell whether an option or the folder names a cluster. Only otherwise does the kubeconfig's current context count."""
+    """Return whether an option or the current directory selects a cluster. If not, the kubeconfig's current context applies."""
     return bool(options.cluster or options.env or find_spec_files(options))
 
 
 def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:
-    """Return the files that this computer last applied to the cluster, unless they are gone or name another by now."""
+    """Return the files that this computer last applied to the cluster, unless they are gone or now name another cluster."""
     from sloth.runtime.spec_place import find_place
 
     place = find_place(data_dir(options.state_dir), cluster)
@@ -60,7 +60,10 @@ def _may_describe(head: SpecHead, cluster: str) -> bool:
 
 
 def find_nearest_spec() -> Path | None:
-    """Return the spec in the current folder or above it, as a relative path. Another user's spec above it does not count."""
+    """Return the relative path of the spec in or above the current directory.
+
+    Another user's spec in a parent directory is ignored.
+    """
     found = search_upward()
     if found is None or found.parent == Path():
         return found
@@ -91,7 +94,10 @@ def _ends_search(folder: Path, home: str) -> bool:
 
 
 def peek_spec(files: Sequence[Path], env: str = "") -> SpecHead:
-    """Read the name and the state's address. Both are empty for a broken spec, and for a pipe, which can be read only once."""
+    """Read the cluster's name and state address from a spec.
+
+    Both are empty for a broken spec or a pipe, which is readable only once.
+    """
     document, main = _peek(files, env)
     try:
         return SpecHead(str(document["metadata"]["name"]), str(document["spec"].get("state") or ""), main)
@@ -100,7 +106,7 @@ def peek_spec(files: Sequence[Path], env: str = "") -> SpecHead:
 
 
 def peek_document(files: Sequence[Path], env: str = "") -> dict[str, Any]:
-    """Read and merge the files without checking them; nothing if they are broken, or a pipe."""
+    """Read and merge the spec's files without validation. Return an empty document if a file is broken or is a pipe."""
     return _peek(files, env)[0]
 
 

@@ -1,4 +1,4 @@
-"""Brings a cluster's state to the address in `spec.state`, and leaves a pointer at the old one.
+"""Moves a cluster's state to the address in `spec.state`, and leaves a pointer at the old address.
 
 A move writes the engine's state, then the record, then the pointer. Until the pointer is written, the old state is whole.
 """
@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 def settle_state(options: Options, spec: ClusterSpec) -> None:
-    """Compare `spec.state` with what this computer knows, so that no command works on a second record. Raises SlothError."""
+    """Compare `spec.state` with the address that this computer knows, so that no command uses a second record.
+
+    Raises SlothError.
+    """
     root, name = data_dir(options.state_dir), spec.name
     if spec.state and is_same_store("", spec.state, root):
         raise UsageError("usage/state-url", "spec.state names sloth's own data directory", hint="remove spec.state")
@@ -41,7 +44,10 @@ def settle_state(options: Options, spec: ClusterSpec) -> None:
 
 
 def _compare_stores(options: Options, name: str, known: str, new: str) -> None:
-    """Refuse a missing or second record, retire a needless local one, or announce the move."""
+    """Compare the old and new store.
+
+    Refuse a missing or conflicting record, retire an obsolete local one, or announce the move.
+    """
     root = data_dir(options.state_dir)
     try:
         old = follow_pointers(known, root, name)
@@ -69,7 +75,7 @@ def _compare_stores(options: Options, name: str, known: str, new: str) -> None:
 
 
 def offer_move(options: Options, spec: ClusterSpec, *, yes: bool) -> bool:
-    """Move the state to `spec.state` after a question, and tell whether it moved. A new cluster only gets the address.
+    """Ask the user, then move the state to `spec.state`. Return whether it moved. For a new cluster, only note the address.
 
     Raises SlothError.
     """
@@ -91,7 +97,10 @@ def offer_move(options: Options, spec: ClusterSpec, *, yes: bool) -> bool:
 
 
 def retire_after_import(options: Options, imported: Record) -> list[str]:
-    """Put a pointer in the place of this computer's record, if `--state` has just got it. Return what to tell the user."""
+    """Replace this computer's record with a pointer if the record was just imported into `--state`.
+
+    Return messages for the user.
+    """
     root, name = data_dir(options.state_dir), imported.cluster
     if is_same_store("", options.state, root) or find_local_address(root, name) != "":
         return []
@@ -124,7 +133,7 @@ def _move(options: Options, name: str, old: str, new: str) -> None:
 
 
 def _require_successor(root: Path, name: str, old: str, new: str) -> None:
-    """Raise StateError unless the record at `new` makes the one at `old` needless, apart from its backup keys."""
+    """Raise StateError unless the record at `new` supersedes the record at `old`, apart from the backup keys."""
     source, target = open_before_move(old, root, name), state_at(new, root, name)
     ours, theirs = source.revision(), target.revision()
     if source.deleted or _has_same_content(ours, theirs):
@@ -151,7 +160,10 @@ def _has_same_content(one: Record, other: Record) -> bool:
 
 
 def _note_address(root: Path, name: str, address: str) -> None:
-    """Write this computer's pointer, by which `--cluster`, lists and a spec without the field find the state."""
+    """Write this computer's pointer to the state.
+
+    `--cluster`, cluster lists and specs without `spec.state` follow that pointer.
+    """
     state_at("", root, name).point_to(address)
 
 

@@ -1,4 +1,4 @@
-"""Finds the newest patch of a minor at the place from which the cluster gets its artifacts."""
+"""Finds the newest patch of a Kubernetes minor at the source of the cluster's artifacts."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def choose_version(loaded: Loaded, record: Record | None, emit: Emit) -> str:
 
 
 def newest_version(loaded: Loaded, asked: str, emit: Emit) -> str:
-    """Return the exact version for a minor or an exact one, whatever is pinned. Raises ConfigError."""
+    """Resolve `asked`, a minor or an exact version, to the newest available version, ignoring any pin. Raises ConfigError."""
     spec = loaded.spec
     adopt_mirror_data(spec, emit)
     known = resolve_version(spec, asked)
@@ -49,7 +49,7 @@ def newest_version(loaded: Loaded, asked: str, emit: Emit) -> str:
 
 
 def restored_version(loaded: Loaded, record: Record, backup: str, emit: Emit) -> str:
-    """Return the version for a restore of a backup of that version. Raises ConfigError.
+    """Return the Kubernetes version with which to restore a backup whose version is `backup`. Raises ConfigError.
 
     A running cluster keeps its own, unless its record was exported before an upgrade. New machines get the backup's.
     """
@@ -84,7 +84,7 @@ def available_versions(loaded: Loaded, record: Record, *asked: str) -> list[str]
 
 
 def explain_unknown_patches(loaded: Loaded, minor_name: str) -> str:
-    """Return why a new patch of that minor would go unnoticed; "" if it would not, or if the user forbids asking."""
+    """Return why sloth cannot detect new patches of `minor_name`. Return "" if it can, or if the user forbids the lookup."""
     spec = loaded.spec
     distribution = registry.distribution(spec.kubernetes.distribution)
     if uses_mirror(spec):
@@ -99,7 +99,7 @@ def explain_unknown_patches(loaded: Loaded, minor_name: str) -> str:
 
 
 def _newest_patch(loaded: Loaded, minor_name: str, emit: Emit) -> str:
-    """Return the newest patch that can be had; "" if nothing is known beyond the version data."""
+    """Return the newest available patch of `minor_name`, or "" if nothing is known beyond the version data."""
     spec = loaded.spec
     distribution = registry.distribution(spec.kubernetes.distribution)
     if uses_mirror(spec):
@@ -127,7 +127,7 @@ def _newest_of(minor_name: str, versions: list[str]) -> str:
 
 
 def builds_artifacts(loaded: Loaded) -> bool:
-    """Whether artifacts are built, by the spec or because those in sloth.lock were."""
+    """Return whether artifacts are built from source, because the spec says so or because those in sloth.lock were built."""
     spec = loaded.spec
     if spec.artifacts.source != "auto":
         return spec.artifacts.source == "build"

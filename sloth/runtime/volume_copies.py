@@ -1,4 +1,4 @@
-"""Verifies the copies of volumes at the place of the backups."""
+"""Verifies the volume backups at the backup location."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 def verify_copy(context: RunContext, place: Place, copy: VolumeCopy, key: Secret) -> None:
-    """Read one of a copy's `parts` to its end, on a node if one can fetch it. Raises SlothError."""
+    """Verify one of a volume backup's `parts` by reading it completely, on a node if a node can fetch it. Raises SlothError."""
     archive = open_copy(context, place, copy, key)
     if check_on_node(context, archive):
         return
@@ -43,7 +43,10 @@ def verify_copy(context: RunContext, place: Place, copy: VolumeCopy, key: Secret
 
 
 def check_on_node(context: RunContext, archive: DecryptedCopy) -> bool:
-    """Let a node read the copy. Returns False if none could. Raises KubernetesError for damage, and Interrupted."""
+    """Verify the volume backup on a node. Return False if no node could read it.
+
+    Raises KubernetesError for damage, or Interrupted.
+    """
     if not archive.key or context.rehearsal or not context.loaded.spec.backup.to:
         return False
     check = _CheckCopy(archive)
@@ -59,7 +62,10 @@ def check_on_node(context: RunContext, archive: DecryptedCopy) -> bool:
 
 @dataclass
 class _CheckCopy:
-    """Try the control-plane nodes. A worker must neither read old copies nor decide which of them `prune` relies on."""
+    """A phase that verifies a volume backup on a control-plane node.
+
+    A worker must neither read old backups nor decide which of them `prune` relies on.
+    """
 
     archive: DecryptedCopy
     is_done: bool = False
@@ -90,5 +96,5 @@ def _read_tar(stream: PieceStream, title: str) -> None:
 
 
 def key_of(context: RunContext, manifest: Manifest) -> Secret:
-    """The key of a trusted backup's files. Raises StateError."""
+    """Return the private key that decrypts a trusted backup's files. Raises StateError."""
     return require_private_key(keyring(context.record), manifest.sealed_for, f"open {manifest.name}")

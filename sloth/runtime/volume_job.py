@@ -1,4 +1,4 @@
-"""Stores the copy of one volume with the job of a manual backup, without a snapshot."""
+"""Backs up a single volume with the job of a manual backup, without a snapshot."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from sloth.runtime.job_follower import Follower, Status
 
 
 def copy_volume(context: RunContext, volume: Volume, place: Place, keys: Keys) -> VolumeCopy:
-    """Store the volume's folder, encrypted on its node. Raises SlothError."""
+    """Back up the volume's directory. The data is encrypted on the volume's node. Raises SlothError."""
     cluster = context.run(find_server_phases(context.tools), context.cluster(as_recorded=True))
     if volume.nodes[0] not in {node.name for node in cluster.nodes}:
         raise _not_copied(volume, "the node does not run")
@@ -79,7 +79,7 @@ class _Job:
         return self._store(server, holder.mesh_address, route.sending)
 
     def relay(self) -> VolumeCopy:
-        """Run the job on the volume's node, which needs only SSH and no secret, and pass its copy on."""
+        """Run the job on the volume's node, which needs only SSH and no secret. This computer forwards the backup."""
         holder = self.cluster.node(self.volume.nodes[0])
         self._install(holder)
         steps = [put_job_file("certificate.pem", self.keys.certificate), *node_files.packing_steps(holder, JOB)]
@@ -149,7 +149,7 @@ class _RunScript:
 
 
 def _read_result(status: Status, volume: Volume) -> dict[str, Any]:
-    """Return what the node has measured. Raises StepError if it has made no copy."""
+    """Return the size, digest and flags that the node reported for the backup. Raises StepError if it created no backup."""
     copies = json.loads(status["manifest"][0])["volumes"] if status["manifest"] else []
     if not copies:
         raise _not_copied(volume, "\n".join(status["log"][-5:]) or "its service was stopped, or the node has restarted")

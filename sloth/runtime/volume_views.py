@@ -1,4 +1,4 @@
-"""Reads the view of all volumes for a command, with the backups that have them."""
+"""Collects the status of all volumes for a command, together with the backups that contain each volume."""
 
 from __future__ import annotations
 
@@ -30,32 +30,35 @@ _ReadCopies = Callable[[str, Volume], Sequence[VolumeCopy]]  # those that a back
 
 @dataclass(frozen=True)
 class FoundCopies:
-    """The copies that can be restored, best first."""
+    """The volume backups that can be restored, best first."""
 
     copies: Sequence[BackupCopy] = ()
     doubt: str = ""  # about every volume
     rows: Sequence[Row] = ()
 
     def find_doubt(self, volume: Volume) -> str:
-        """Say why this volume may have a copy that is not among them; "" if it has none."""
+        """Return why `volume` may have a backup that was not found, or "" if the list is complete."""
         unread = (row.find_unread_copy(volume) for row in self.rows if not row.superseded)
         return next((each.summary for each in unread if each), self.doubt) if volume.can_be_copied else ""
 
 
 def view_volumes(context: RunContext, copies: Sequence[BackupCopy] | None = None) -> ViewVolumes:
-    """Ask the API, the nodes and, without `copies`, the place of the backups. Raises SlothError if the API does not answer."""
+    """Query the API, the nodes and, without `copies`, the backup location. Raises SlothError if the API does not respond."""
     found = ViewVolumes(find_backup_copies(context) if copies is None else copies)
     context.run([*connect_phases(context.tools), found], context.cluster(as_recorded=True))
     return found
 
 
 def find_backup_copies(context: RunContext) -> list[BackupCopy]:
-    """Like `search_backups`, for callers that give nothing up when a copy is overlooked."""
+    """List the volume backups without saying whether the list is complete.
+
+    Only for callers that lose nothing if one is missed.
+    """
     return list(search_backups(context).copies)
 
 
 def search_backups(context: RunContext) -> FoundCopies:
-    """Find the copies of volumes. A place that cannot be read is a warning, and a doubt."""
+    """Find the volume backups. If the backup location cannot be read, warn and set the result's `doubt`."""
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 
     if not keyring(context.record):
@@ -81,7 +84,7 @@ def search_backups(context: RunContext) -> FoundCopies:
 
 
 def with_backup_copies(context: RunContext, probe: View) -> View:
-    """Add the copies to a health probe: only they tell that a volume was emptied, or can be restored.
+    """Add the volume backups to a health probe, because only they show that a volume was emptied or can be restored.
 
     Probes are frequent, so all backups are read only for a lost volume.
     """
@@ -105,7 +108,7 @@ def with_backup_copies(context: RunContext, probe: View) -> View:
 
 
 def _add_earlier_data(rows: dict[str, Row], context: RunContext, claims: Sequence[VolumeView]) -> None:
-    """Read the backups that may have data which these claims have lost. The list of files spares most of the others."""
+    """Read into `rows` the backups that may hold data which these PVCs have lost. The file list rules out most other backups."""
     from sloth.backup.search import read_until_former
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 
@@ -135,7 +138,10 @@ def _add_earlier_data(rows: dict[str, Row], context: RunContext, claims: Sequenc
 
 
 def _read_until_files(volume: Volume, sizes: Mapping[str, Sequence[int]], read: _ReadCopies) -> None:
-    """Go back to the last copy with files. A backup with a file of an empty copy's size is taken to have that copy."""
+    """Read backwards to the last volume backup with files.
+
+    A file with the size of an empty volume backup is assumed to be one.
+    """
     of_empty: set[int] = set()
     for name in sizes:
         if not of_empty.intersection(sizes[name]):

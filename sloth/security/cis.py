@@ -1,4 +1,4 @@
-"""Judges nodes' answers by the table of controls. A setting counts as its component reads it."""
+"""Evaluates the nodes' probe results against the CIS controls. Each setting is interpreted as its component would read it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _MENDS = {
 
 
 class Verdict(NamedTuple):
-    """One control on one node."""
+    """The result of one control on one node."""
 
     status: Status
     detail: str = ""
@@ -33,7 +33,11 @@ class Verdict(NamedTuple):
 
 
 def judge_nodes(answers: Mapping[str, tuple[NodeAnswer | None, bool]], layout: CisLayout, hardening: str = "") -> ScanReport:
-    """`answers`: node -> its answer, if it gave one, and whether it is of the control plane. `hardening`: the level in force."""
+    """Evaluate all controls on all nodes.
+
+    `answers` maps each node to its probe result, if any, and whether it is a control-plane node. `hardening` is the level in
+    force.
+    """
     report = ScanReport()
     gaps: dict[str, list[str]] = {}
     for control in CONTROLS:
@@ -73,7 +77,7 @@ def _choose_mend(control: Control, hardening: str) -> str:
 
 
 def judge(control: Control, answer: NodeAnswer, layout: CisLayout) -> Verdict:
-    """The worst verdict of the control's checks."""
+    """Evaluate one control on one node, and return the worst verdict of the control's checks."""
     if control.number in layout.exempt:
         return Verdict("not-applicable", layout.exempt[control.number])
     verdicts = []
@@ -126,7 +130,7 @@ def _judge_setting(check: Setting, answer: NodeAnswer) -> Verdict:
 
 
 def _read_setting(check: Setting, answer: NodeAnswer) -> tuple[str, str]:
-    """Where the value comes from, and the value. Raises LookupError if that is a file that could not be read."""
+    """Return the name of the flag or field that sets a value, and the value. Raises LookupError if its file could not be read."""
     component, flags = check.component, answer.flags[check.component]
     if special := _read_special(check, answer):
         return special
@@ -144,7 +148,7 @@ def _read_setting(check: Setting, answer: NodeAnswer) -> tuple[str, str]:
 
 
 def _read_special(check: Setting, answer: NodeAnswer) -> tuple[str, str] | None:
-    """Settings that another flag or file takes the place of. Raises LookupError."""
+    """Read a setting that another flag or file replaces. Return None for an ordinary setting. Raises LookupError."""
     flags = answer.flags[check.component]
     if check.flag == "first-provider":
         return "the first provider for Secrets", flags.get(check.flag, [""])[-1]
@@ -170,7 +174,10 @@ def _split_pairs(value: str) -> list[tuple[str, str, str]]:
 
 
 def _look_up(answer: NodeAnswer, config: str, path: str) -> Iterator[str]:
-    """The values at a path, through lists, as a flag would have them. Raises LookupError."""
+    """Yield the values at a dotted `path` in a configuration, also inside lists, formatted like flag values.
+
+    Raises LookupError.
+    """
     if config in answer.unread:
         raise LookupError(f"{config}: {answer.unread[config]}")
     found: list[Any] = [answer.configs.get(config, {})]

@@ -1,4 +1,4 @@
-"""Which software runs in a cluster, in which version, and under which Go module its advisories are published."""
+"""Lists the software that runs in a cluster, with its versions and the Go modules under which advisories are published."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _BUNDLES = {"k3s": "github.com/k3s-io/k3s", "rke2": "github.com/rancher/rke2"}
 
 
 class Component(NamedTuple):
-    """`version` has no `v` and no suffix of a vendor. `how`: the way to a newer one."""
+    """A piece of software in the cluster. `version` has no `v` and no vendor suffix. `how` says how to get a newer version."""
 
     name: str
     version: str
@@ -42,7 +42,7 @@ class Component(NamedTuple):
 
 
 def list_components(server: str, nodes: Iterable[Object], images: Iterable[str]) -> list[Component]:
-    """`server`: the API server's `gitVersion`."""
+    """List the software of the API server, the nodes and the images. `server` is the API server's `gitVersion`."""
     systems = [(node.get("status") or {}).get("nodeInfo") or {} for node in nodes]
     found: list[Component] = []
     for text in (server, *(each.get("kubeletVersion", "") for each in systems)):
@@ -60,7 +60,7 @@ def list_components(server: str, nodes: Iterable[Object], images: Iterable[str])
 
 
 def from_image(image: str) -> Iterator[Component]:
-    """Nothing for an image that is not in the table, or has no version in its tag."""
+    """Yield the component that an image contains. Yield nothing for an unknown image, or if the tag has no version."""
     repository, _, tag = image.partition("@")[0].rpartition(":")
     for end, module in _MODULES.items():
         if f"/{repository}".endswith(f"/{end}"):
@@ -69,7 +69,7 @@ def from_image(image: str) -> Iterator[Component]:
 
 
 def from_runc(version: str) -> list[Component]:
-    """Nothing for a Linux distribution's build: it gets fixes without a new number."""
+    """Return the runc component, or nothing for a Linux distribution's build, which gets fixes without a new version number."""
     return list(_versioned("runc", version, "github.com/opencontainers/runc")) if re.fullmatch(r"[\d.]+", version) else []
 
 
@@ -80,7 +80,7 @@ def _versioned(name: str, text: str, module: str, how: str = _UPGRADE) -> Iterat
 
 
 def module_version(component: Component) -> str:
-    """Prometheus tags release 3.5.1 as v0.305.1 for Go, and 2.53.1 as v0.53.1 (its README)."""
+    """Return the Go module version. Prometheus tags release 3.5.1 as v0.305.1, and 2.53.1 as v0.53.1 (see its README)."""
     if component.name != "prometheus":
         return component.version
     major, minor, patch = component.version.split(".", 2)
@@ -88,6 +88,6 @@ def module_version(component: Component) -> str:
 
 
 def release_version(component: Component, version: str) -> str:
-    """The reverse: the number under which users find a version of the module."""
+    """Convert a Go module version to the release number that users know."""
     found = re.fullmatch(r"0\.([3-9]?)(\d\d)\.(.+)", version)
     return f"{found[1] or 2}.{int(found[2])}.{found[3]}" if found and component.name == "prometheus" else version

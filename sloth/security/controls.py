@@ -17,7 +17,7 @@ _CIPHER = re.compile(r"TLS_(ECDHE_(ECDSA|RSA)_WITH_)?(AES_128_GCM_SHA256|AES_256
 
 
 class Want(NamedTuple):
-    """What a value should be. One that is not set is ""."""
+    """The condition that a setting's value must meet. An unset value is ""."""
 
     words: str
     test: Callable[[str], bool]
@@ -47,7 +47,7 @@ def at_least(least: int) -> Want:
 
 @dataclass(frozen=True)
 class Setting:
-    """A flag, or `field` of the component's configuration file. `default` counts where neither is set."""
+    """A check of a flag, or of `field` in the component's configuration file. `default` applies if neither is set."""
 
     component: str
     flag: str
@@ -58,7 +58,10 @@ class Setting:
 
 @dataclass(frozen=True)
 class Files:
-    """A group of `probe.sh`, or those of its files that end with `suffix`: the widest mode, or the owner."""
+    """A check of the widest allowed mode, or of the owner, of a file group from `probe.sh`.
+
+    `suffix` selects some of the files.
+    """
 
     group: str
     want: int | str
@@ -68,7 +71,7 @@ class Files:
 
 
 class Control:
-    """`manual`: the benchmark leaves the verdict to a person, as does a control without checks. Hardening of `level` meets it."""
+    """One CIS control. A person decides if it is `manual` or has no checks. The hardening level `level` satisfies the control."""
 
     def __init__(self, number: str, severity: Severity, title: str, *checks: Setting | Files, manual: bool = False) -> None:
         self.number, self.severity, self.title, self.checks = number, severity, title, checks
@@ -86,7 +89,7 @@ _CLIENT, _PEER = "client-transport-security", "peer-transport-security"
 def _protect(
     numbers: str, what: str, group: str, component: str = "", *, mode: int = 0o600, owner: str = _ROOT, manual: bool = False
 ) -> tuple[Control, Control]:
-    """The benchmark's pairs: the mode of some files, then their owner."""
+    """Return the benchmark's pair of controls for a group of files: one for the mode and one for the owner."""
     first, second = numbers.split()
     severity: Severity = "low" if manual else "medium"
     modes, owners = (Files(group, want, "", component, optional=manual) for want in (mode, owner))

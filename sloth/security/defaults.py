@@ -1,4 +1,4 @@
-"""The findings that a new cluster has. The page lists them apart, so that a new finding stands out."""
+"""Recognizes the findings that every new cluster has. The page lists them separately, so that a new finding stands out."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _DAEMON_SETS = re.compile(r"kube-proxy|kube-router|svclb-traefik-\w+|rke2-traefi
 
 
 def is_default(finding: ScanFinding) -> bool:
-    """Tell whether it follows from sloth's defaults. What is high or critical, or open to the internet, never does."""
+    """Return whether a finding results from sloth's defaults. High, critical and internet-facing findings never do."""
     if finding.severity not in ("low", "medium"):
         return False
     match finding.check:

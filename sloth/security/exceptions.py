@@ -1,4 +1,4 @@
-"""Exceptions: findings that somebody has accepted, for a reason and until a day."""
+"""Applies scan exceptions, which accept a finding for a stated reason until a given date."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.security.finding import ScanFinding, ScanReport
 
 
 def apply_exceptions(report: ScanReport, exceptions: Sequence[ScanException], today: date) -> None:
-    """Move accepted findings aside. Exceptions that have ended or match nothing get a note."""
+    """Move the findings that `exceptions` cover to `report.accepted`. Add a note for each expired or unmatched exception."""
     findings = list(report.findings)
     for each in exceptions:
         name = each.check if each.subject == "*" else f"{each.check} for {each.subject}"

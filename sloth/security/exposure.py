@@ -1,4 +1,4 @@
-"""What can be reached from outside, from listening sockets, firewalls, the spec and Services. Nothing is probed."""
+"""Derives what is reachable from outside from listening sockets, firewalls, the spec and Services. Nothing is probed."""
 
 from __future__ import annotations
 
@@ -49,7 +49,10 @@ def read_listeners(lines: Iterable[str]) -> Iterator[Listener]:
 
 
 def check_host(node: str, answer: NodeAnswer, reached_at: str, mesh_port: int) -> Iterator[ScanFinding | NotChecked]:
-    """The ports of a node without a cloud's firewall. If sloth reaches it at a public address, all of them count as public."""
+    """Report the open ports of a node without a cloud firewall.
+
+    If sloth reaches it at a public address, all ports count as public.
+    """
     outside = [(device, address) for device, address in answer.addresses if not device.startswith(_INSIDE)]
     if answer.sockets is None or not outside:
         yield NotChecked("exposure", f"{node}: `ss` or `ip` gave no response")
@@ -92,7 +95,7 @@ def _is_public(text: str) -> bool:
 
 
 def check_access(access: AccessSpec, answers: Mapping[str, NodeAnswer], *, ssh: bool = True) -> Iterator[ScanFinding]:
-    """What the clouds' firewalls admit from everybody. `answers`: of the nodes behind them."""
+    """Report the cloud firewall rules that allow everybody. `answers` are the probe results of the nodes behind the firewalls."""
     rules = [("ssh", "tcp", 22, access.ssh if ssh else ()), ("api", "tcp", 6443, access.api)]
     rules += [("ports", each.protocol, each.port, each.sources or ("0.0.0.0/0",)) for each in access.ports]
     listeners = [each for answer in answers.values() for each in read_listeners(answer.sockets or ())]
@@ -110,7 +113,7 @@ def check_access(access: AccessSpec, answers: Mapping[str, NodeAnswer], *, ssh: 
 
 
 def check_trusted(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
-    """Name the networks that nodes trust. The nodes are asked, because the spec may be ahead of them."""
+    """Report the networks that the nodes trust. The nodes' own data is used, because the spec may not be applied yet."""
     for network in sorted({answer.trusted for answer in answers.values() if answer.trusted}):
         nodes = list_some(name for name, answer in answers.items() if answer.trusted == network)
         detail = f"any machine there can read the traffic between the pods of {nodes}, and forge it past NetworkPolicies"
@@ -131,7 +134,7 @@ def check_bypassed_firewalls(answers: Mapping[str, NodeAnswer]) -> Iterator[Scan
 
 
 def check_services(services: Iterable[Object]) -> Iterator[ScanFinding]:
-    """Services that are published outside the cluster."""
+    """Report the Services that are published outside the cluster."""
     for service in services:
         meta, spec = service["metadata"], service.get("spec") or {}
         subject, ports = f"{meta['namespace']}/{meta['name']}", spec.get("ports") or []
@@ -153,13 +156,13 @@ def check_services(services: Iterable[Object]) -> Iterator[ScanFinding]:
 
 
 def report_ignored_ranges(service: Ignored) -> ScanFinding:
-    """Describe a Service that admits more than it says."""
+    """Return the finding for a Service whose load balancer ignores its source ranges."""
     subject = f"{service.namespace}/{service.name}"
     return _finding("source-ranges", "high", "A load balancer ignores its source ranges", subject, (service.why, service.mend))
 
 
 def check_host_ports(pods: Iterable[Object]) -> Iterator[ScanFinding]:
-    """Ports that are forwarded to pods: no socket shows them, and they pass a host's rules for input."""
+    """Report the host ports that are forwarded to pods. No socket shows these ports, and they bypass a host's input rules."""
     found: dict[str, list[str]] = {}
     for pod in pods:
         for port in _host_ports(pod):

@@ -1,4 +1,4 @@
-"""Findings, what could not be checked, and the report that holds both."""
+"""Defines scan findings, unchecked areas, and the report that holds both."""
 
 from __future__ import annotations
 
@@ -74,11 +74,11 @@ class NodeScan:
 
 
 def rank(severity: Severity) -> int:
-    """0 for the worst."""
+    """Return the sort position of a severity. The worst severity is 0."""
     return SEVERITIES.index(severity)
 
 
 def list_some(names: Iterable[str], most: int = 5) -> str:
-    """`a, b and 3 more`."""
+    """Join up to `most` distinct names, as in `a, b and 3 more`."""
     every = list(dict.fromkeys(names))
     return ", ".join(every[:most]) + (f" and {len(every) - most} more" if len(every) > most else "")

@@ -23,7 +23,7 @@ Chains = dict[str, list[str]]
 
 
 class Packet(NamedTuple):
-    """The first one of a connection."""
+    """The first packet of a connection."""
 
     version: int  # of IP
     protocol: str
@@ -32,7 +32,7 @@ class Packet(NamedTuple):
 
 
 class Firewall:
-    """The chains of all tables."""
+    """A host's firewall: the chains of all its nftables tables."""
 
     def __init__(self, lines: Iterable[str]) -> None:
         self._inputs: list[tuple[str, Chains, str, str]] = []  # family, its table, chain, policy
@@ -56,7 +56,7 @@ class Firewall:
                 table[chain].append(line)
 
     def drops(self, packet: Packet) -> bool:
-        """Whether one of the input chains certainly does."""
+        """Return whether one of the input chains certainly drops the packet."""
         return any(
             {policy if each == "return" else each for each in _follow(table, chain, packet, 0)} == {"drop"}
             for family, table, chain, policy in self._inputs
@@ -65,7 +65,7 @@ class Firewall:
 
 
 def _follow(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
-    """How the chain may end for the packet: `accept`, `drop`, `return`."""
+    """Return the possible outcomes of the chain for the packet: `accept`, `drop` or `return`."""
     if chain not in table or depth > _DEEPEST:
         return {"accept", "return"}
     ends: set[str] = set()
@@ -90,7 +90,7 @@ def _follow(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
 
 
 def _applies(matches: str, packet: Packet) -> bool | None:
-    """None: it depends on something that is not known."""
+    """Return whether all of a rule's `matches` apply to the packet, or None if that depends on something unknown."""
     results = [_matches(found, packet) for found in _MATCH.finditer(matches)]
     if False in results:
         return False

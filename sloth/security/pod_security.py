@@ -1,4 +1,4 @@
-"""The API server's own verdict on Pod Security, from dry runs. Source: k8s.io/pod-security-admission, admission.go."""
+"""Checks Pod Security with dry-run requests to the API server. Source: k8s.io/pod-security-admission, admission.go."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _INCOMPLETE = ("failed to list pods", "new PodSecurity enforce level only checke
 
 
 def build_requests(namespace: str) -> list[Request]:
-    """Label it `baseline`, label it `restricted`, create a pod that shares its node's processes."""
+    """Build the dry runs that label the namespace `baseline`, label it `restricted`, and create a pod with `hostPID`."""
     pod = {"hostPID": True, "containers": [{"name": "scan", "image": "sloth.invalid/scan"}]}
     body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "sloth-scan-"}, "spec": pod}
     path, headers = f"/api/v1/namespaces/{namespace}/pods", {"Content-Type": "application/json"}
@@ -31,7 +31,10 @@ def build_requests(namespace: str) -> list[Request]:
 
 
 def build_control_request(namespace: str) -> Request:
-    """A server that accepts this has Pod Security turned off, and its silence about pods would mean nothing."""
+    """Build a request with an invalid level.
+
+    A server that accepts it has Pod Security off, so a lack of warnings means nothing.
+    """
     return _label(namespace, "no-such-level")
 
 
@@ -41,7 +44,7 @@ def _label(namespace: str, level: str) -> Request:
 
 
 def check_namespace(namespace: Mapping[str, Any], answers: Sequence[Answer]) -> Iterator[ScanFinding | NotChecked]:
-    """`answers`: to `build_requests`."""
+    """Yield a namespace's Pod Security findings. `answers` are the API server's responses to the namespace's dry runs."""
     name, level = namespace["metadata"]["name"], (namespace["metadata"].get("labels") or {}).get(_ENFORCE)
     for request, answer in zip(build_requests(name)[:2], answers, strict=False):
         if answer.status >= 400:

@@ -1,4 +1,4 @@
-"""The one question that `sloth scan` asks a node, and its answer."""
+"""Builds the probe script that `sloth scan` runs on each node, and parses the script's output."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _FIELDS = ("anonymous.enabled", "anonymous.conditions.path", "authorizers.type",
 
 @dataclass(frozen=True)
 class File:
-    """`mode` is None for a missing one."""
+    """A file on a node, with its mode and owner. `mode` is None if the file is missing."""
 
     path: str
     mode: int | None = None
@@ -28,7 +28,7 @@ class File:
 
 @dataclass
 class NodeAnswer:
-    """What one node said."""
+    """The parsed output of the probe on one node."""
 
     flags: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # running component -> flag -> values, in order
     configs: dict[str, dict[str, Any]] = field(default_factory=dict)  # with drop-ins merged
@@ -43,7 +43,7 @@ class NodeAnswer:
 
 
 def build_question(layout: CisLayout | None, unit: str, *, control_plane: bool) -> str:
-    """Shell text. Without a layout it asks only about ports."""
+    """Return the probe's shell script. Without a `layout`, the script reports only the ports."""
     paths = [path.split(".") for path in (*_FIELDS, *(each.field for each in SETTINGS if each.field))]
     components = (*(CONTROL_PLANE if control_plane else ()), *ON_EVERY_NODE) if layout else ()
     layout = layout or CisLayout(pki="", admin=())
@@ -63,7 +63,7 @@ def build_question(layout: CisLayout | None, unit: str, *, control_plane: bool) 
 
 
 def parse_answer(text: str) -> NodeAnswer:
-    """Raises ValueError if it is incomplete or malformed."""
+    """Parse the probe's output. Raises ValueError if the output is incomplete or malformed."""
     lines = text.rstrip().split("\n")
     if lines[-1] != "end":
         raise ValueError("its response is incomplete")

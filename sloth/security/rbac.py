@@ -1,4 +1,4 @@
-"""Roles with wildcards, and bindings that give everything or give to everybody."""
+"""Finds roles with wildcards, and bindings that grant full access or grant a role to everybody."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _PUBLIC_ROLES = ("ClusterRole system:public-info-viewer", "Role kube-public/kube
 
 
 def check_rbac(roles: Sequence[Object], bindings: Sequence[Object]) -> Iterator[ScanFinding]:
-    """`roles` and `bindings`: those of the cluster and of all namespaces."""
+    """Yield the RBAC findings. `roles` and `bindings` include both the cluster-wide objects and those of all namespaces."""
     almighty = {"ClusterRole cluster-admin", *(_name(role, "Role") for role in roles if any(map(_allows_all, _rules(role))))}
     holders: dict[str, list[str]] = {}
     for binding in bindings:
@@ -71,7 +71,10 @@ def _rules(role: Object) -> Sequence[Object]:
 
 
 def _find_wildcards(role: Object) -> list[Object]:
-    """List its rules with `*`, except those that sloth gives every tenant: `tenants create` would undo an edit."""
+    """List the role's rules with `*`.
+
+    Omit the rules that sloth gives every tenant, because `tenants create` would undo an edit.
+    """
     meta = role["metadata"]
     of_tenant = meta.get("namespace") and (meta.get("labels") or {}).get(TENANT_LABEL) == meta["namespace"]
     given = read_rules(meta["name"]) if of_tenant else []

@@ -18,7 +18,7 @@ _RANGES = "load-balancer-source-ranges"
 
 
 class Ignored(NamedTuple):
-    """A Service that admits more than it says."""
+    """A Service whose load balancer ignores its source ranges, with the reason and the fix."""
 
     namespace: str
     name: str
@@ -30,13 +30,16 @@ Verdict = tuple[str, str] | None  # why the ranges are ignored, and the fix
 
 
 def is_limited(service: Object) -> bool:
-    """Whether its field, or else its annotation, has ranges that leave somebody out."""
+    """Return whether the Service's source ranges, from its field or else its annotation, exclude any clients."""
     ranges = _spec(service).get("loadBalancerSourceRanges") or _annotation(service, _RANGES).split(",")
     return all(cidr.strip() and not cidr.strip().endswith("/0") for cidr in ranges)
 
 
 def find_ignored(services: Iterable[Object], addons: Collection[str], groups_since: str) -> Iterator[Ignored]:
-    """Judge Services by the controller among `addons`. `groups_since`: the creation time of GROUPS_SINCE; "" without it."""
+    """Yield the Services whose source ranges the cloud controller in `addons` ignores.
+
+    `groups_since` is the creation time of the ConfigMap GROUPS_SINCE, or "" if it does not exist.
+    """
     rules = [rule for addon, rule in RULES.items() if addon in addons]
     for service in services:
         spec, meta = _spec(service), service["metadata"]
@@ -47,7 +50,10 @@ def find_ignored(services: Iterable[Object], addons: Collection[str], groups_sin
 
 
 def _judge_aws(service: Object, groups_since: str) -> Verdict:
-    """Follow cloud-provider-aws: ensureNLBSecurityGroup, and buildELBSecurityGroupList for Classic balancers."""
+    """Check an AWS load balancer.
+
+    Follows ensureNLBSecurityGroup and, for Classic, buildELBSecurityGroupList of cloud-provider-aws.
+    """
     kind = _annotation(service, "aws-load-balancer-type")
     attributes = _annotation(service, "aws-load-balancer-target-group-attributes")
     hides_clients = re.search("preserve_client_ip.enabled *= *false", attributes)
@@ -60,7 +66,7 @@ def _judge_aws(service: Object, groups_since: str) -> Verdict:
 
 
 def _judge_nlb_group(service: Object, groups_since: str) -> Verdict:
-    """Judge a Network Load Balancer that hides its clients: only a security group of its own can check them."""
+    """Check a Network Load Balancer that hides its clients' addresses. Only its own security group can filter those clients."""
     recreate = "the Service and create it again, which changes its address."
     if _annotation(service, "aws-load-balancer-ssl-cert"):  # aws-ccm fails to write the rules of such a balancer's group
         return "a Network Load Balancer with a certificate has no security group", f"Use a Classic one: delete {recreate}"
@@ -73,13 +79,16 @@ def _judge_nlb_group(service: Object, groups_since: str) -> Verdict:
 
 
 def _judge_hcloud(_service: Object, _groups_since: str) -> Verdict:
-    """Follow hcloud-cloud-controller-manager, which never reads the ranges (its issue 218)."""
+    """Report the ranges as ignored, because hcloud-cloud-controller-manager never reads them (its issue 218)."""
     mend = "Filter clients in the program or its ingress controller, with the PROXY protocol. Then remove the ranges."
     return "load balancers of Hetzner have no firewall", mend
 
 
 def _judge_annotation(service: Object, _groups_since: str) -> Verdict:
-    """Follow DigitalOcean's getSourceRangeRules, and kube-proxy, which filters at Azure."""
+    """Report ranges that only the annotation sets.
+
+    DigitalOcean's getSourceRangeRules and kube-proxy, which filters at Azure, ignore it.
+    """
     if _spec(service).get("loadBalancerSourceRanges"):
         return None
     return f"the annotation {_RANGES} has no effect at this cloud", "Move the ranges to `spec.loadBalancerSourceRanges`."

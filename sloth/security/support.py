@@ -1,4 +1,4 @@
-"""Versions that get no more security fixes."""
+"""Finds component versions that no longer get security fixes, or soon will not."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _NOTICE = timedelta(days=90)
 
 
 def check_support(components: Iterable[Component], today: date) -> Iterator[ScanFinding | NotChecked]:
-    """A release older than the table's oldest ended before that one."""
+    """Report the components whose support has ended or ends soon.
+
+    A release older than all listed ones ended before the oldest.
+    """
     support = version_data().support
     releases = {(each.name, ".".join(each.version.split(".")[:2])): each for each in components if each.name in support}
     for (name, release), component in releases.items():

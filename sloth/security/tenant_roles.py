@@ -1,4 +1,4 @@
-"""The rights that sloth gives to the members of a tenant."""
+"""Reads the permissions that sloth gives to the members of a tenant."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ class Advisory(msgspec.Struct):
 
 
 def check_component(component: Component, advisories: Iterable[Advisory]) -> Iterator[ScanFinding]:
-    """One finding for each vulnerability, however many databases describe it."""
+    """Yield one finding for each vulnerability of a component, even if several databases describe the vulnerability."""
     groups: dict[str, list[tuple[Advisory, str]]] = {}
     for advisory in advisories:
         if not advisory.withdrawn and (fixed := find_fix(advisory, component)) is not None:
@@ -69,7 +69,7 @@ def check_component(component: Component, advisories: Iterable[Advisory]) -> Ite
 
 
 def find_fix(advisory: Advisory, component: Component) -> str | None:
-    """The first version with the fix, "" if there is none; None if the component is not affected."""
+    """Return the first version with the fix, "" if there is no fix, or None if the component is not affected."""
     version, found = module_version(component), None
     for affected in advisory.affected or ():
         if affected.package.ecosystem != "Go" or affected.package.name not in component.modules:
@@ -83,8 +83,10 @@ def find_fix(advisory: Advisory, component: Component) -> str | None:
 
 
 def _choose_ranges(affected: _Affected, component: Component) -> list[tuple[_Range, str]]:
-    """Each with the version to look for. Releases that are no versions of a Go module, such as those of K3s, stand in
-    `custom_ranges`; `ranges` then says "all versions", or names a commit (golang/vulndb, internal/osv/osv.go).
+    """Return the advisory's relevant ranges, each with the version to look for.
+
+    Releases that are not Go module versions, such as those of K3s, are in `custom_ranges`. `ranges` then says "all versions" or
+    names a commit (golang/vulndb, internal/osv/osv.go).
     """
     standard = affected.ranges or []
     custom = (affected.ecosystem_specific or _GoSpecific()).custom_ranges or []
@@ -107,7 +109,7 @@ def _find_in_range(events: list[dict[str, str]], version: str) -> str | None:
 
 
 def _order(version: str) -> tuple[Any, ...]:
-    """Precedence by semver.org. `0` is before all versions."""
+    """Return a sort key that follows the precedence of semver.org. `0` sorts before all versions."""
     release, _, early = version.removeprefix("v").partition("+")[0].partition("-")
     numbers = [int(each) for each in re.findall(r"[0-9]{1,18}", release)]
     parts = [(0, int(each), "") if re.fullmatch(r"[0-9]{1,18}", each) else (1, 0, each) for each in early.split(".")]
@@ -126,7 +128,10 @@ class Flaw(NamedTuple):
 
 
 def read_operator_report(item: Mapping[str, Any]) -> tuple[str, list[Flaw]]:
-    """Image and flaws of a VulnerabilityReport (aquasecurity/trivy-operator, v1alpha1/vulnerability_types.go)."""
+    """Return the image and vulnerabilities in a VulnerabilityReport.
+
+    The format is in aquasecurity/trivy-operator, v1alpha1/vulnerability_types.go.
+    """
     report = item.get("report") or {}
     artifact = report.get("artifact") or {}
     name = "/".join(filter(None, ((report.get("registry") or {}).get("server"), artifact.get("repository"))))
@@ -155,7 +160,10 @@ class _TrivyReport(msgspec.Struct):
 
 
 def read_trivy_report(content: bytes) -> tuple[str, list[Flaw]]:
-    """The same of `trivy image --format json` (aquasecurity/trivy, pkg/types/report.go). Raises ValueError."""
+    """Return the image and vulnerabilities from `trivy image --format json`. Raises ValueError.
+
+    The format is in aquasecurity/trivy, pkg/types/report.go.
+    """
     report = msgspec.json.decode(content, type=prepare(_TrivyReport))
     if report.SchemaVersion != 2:
         raise ValueError(f"its SchemaVersion is {report.SchemaVersion}, not 2")
@@ -164,7 +172,7 @@ def read_trivy_report(content: bytes) -> tuple[str, list[Flaw]]:
 
 
 def check_image(image: str, flaws: Iterable[Flaw]) -> Iterator[ScanFinding]:
-    """One finding for each vulnerability, however many packages have it."""
+    """Yield one finding for each vulnerability in an image, even if several packages have the vulnerability."""
     groups: dict[str, list[Flaw]] = {}
     for flaw in flaws:
         groups.setdefault(flaw.id, []).append(flaw)
@@ -181,6 +189,6 @@ def check_image(image: str, flaws: Iterable[Flaw]) -> Iterator[ScanFinding]:
 
 
 def normalize_image(image: str) -> str:
-    """One spelling for what pods, Trivy and its operator write differently: `nginx:latest`."""
+    """Normalize an image name, which pods, Trivy and its operator write differently, to a form such as `nginx:latest`."""
     name, _, digest = re.sub(r"^((index\.)?docker\.io/)?(library/)?", "", image).partition("@")
     return name if ":" in name.rpartition("/")[2] else f"{name}@{digest}" if digest else f"{name}:latest"

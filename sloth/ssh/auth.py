@@ -77,7 +77,7 @@ _CERTIFICATES = tuple(f"{name}-cert-v01@openssh.com" for names in ALGORITHMS.val
 
 
 class Trust:
-    """Accepted keys of one login: whole public keys, or fingerprints."""
+    """Verifies host keys against the public keys or fingerprints that one login accepts."""
 
     def __init__(self, login: Login) -> None:
         self._login = login
@@ -85,7 +85,7 @@ class Trust:
         self._prints = frozenset(fingerprint(key) for key in login.host_keys)
 
     def rounds(self) -> Sequence[tuple[str, ...]]:
-        """Algorithms to offer, one connection after the other until an accepted key is shown.
+        """Return the sets of host key algorithms to offer, one set per connection, until the host shows an accepted key.
 
         With whole keys one round is enough: offering only their types makes the host show one of them. A fingerprint does not
         reveal its type, so each is tried.
@@ -98,7 +98,7 @@ class Trust:
         return [_CERTIFICATES, *rounds] if self._login.host_authorities else rounds
 
     def accepts(self, shown: str, certificate: str = "") -> bool:
-        """Whether the host may have this key, which it has shown with this certificate."""
+        """Return whether the host key `shown`, with its optional `certificate`, is accepted for this host."""
         if bare(shown) in self._login.revoked_keys:
             return False
         if certificate and self._is_certified(shown, certificate):
@@ -129,7 +129,7 @@ class Trust:
         )
 
     def mismatch(self, shown: Sequence[str]) -> ConnectError:
-        """The error for a host that has shown these keys."""
+        """Build the error for a host whose keys `shown` are not accepted."""
         login = self._login
         if login.address and set(map(fingerprint, shown)) & set(map(fingerprint, login.twin_keys)):
             return _in_other_network(login)
@@ -150,7 +150,7 @@ class Trust:
 
 
 def _in_other_network(login: Login) -> ConnectError:
-    """A key that the cluster knows is no alarm: the host is only out of reach."""
+    """Build the error for an address at which another known node responds. That is no attack: the host is only unreachable."""
     return ConnectError(
         "connect/unreachable",
         f"{login.node}: {name_place(login)} does not respond in this network, where another node has that address",

@@ -1,4 +1,4 @@
-"""Runs a framed script on a node: the one way of batches, uploads and downloads.
+"""Runs a framed script on a node over an SSH channel. Batches, uploads and downloads all use this module.
 
 A script may be silent only within a limit, and a dead peer is noticed while it runs.
 """
@@ -34,7 +34,7 @@ _OPEN_TIMEOUT = 30.0  # seconds
 
 
 class Lost(Exception):
-    """The connection ended, or went silent, before the command did."""
+    """The connection ended, or stopped responding, before the command finished."""
 
 
 class Overdue(Exception):
@@ -42,7 +42,7 @@ class Overdue(Exception):
 
 
 class Flood(Exception):
-    """The login printed without end."""
+    """The login shell printed more unrelated output than the limit allows."""
 
 
 def run_script(
@@ -89,7 +89,7 @@ class _Bell(threading.Event):
             super().set()
 
     def clear(self) -> None:
-        """Ignored: only `next` clears, before everything is drained."""
+        """Do nothing. The event is cleared only after a wait, before all streams are drained."""
 
     def next(self, timeout: float) -> None:
         """Wait for data, at most for the given seconds."""
@@ -98,7 +98,7 @@ class _Bell(threading.Event):
 
 
 class _Exchange:
-    """Runs one command; use once."""
+    """Runs one command on an SSH channel. An instance can be used only once."""
 
     def __init__(self, wire: Wire, frame: Frame, timeout: float) -> None:
         self._wire = wire

@@ -37,7 +37,7 @@ _KEEPALIVE = 30  # seconds between signs of life on an idle connection, below th
 
 @dataclass(frozen=True, kw_only=True)
 class Patience:
-    """How long to keep trying, in seconds."""
+    """The time limits for connection attempts, in seconds."""
 
     total: float = 60.0  # for a machine that does not answer (yet)
     auth: float = 25.0  # for a booting one that answers but does not let us in yet
@@ -68,9 +68,7 @@ class Connector:
         self._relays = Relays(self._open_relay)
 
     def connect(self, login: Login) -> Wire:
-        """Open a verified, authenticated connection. Raises ConnectError when the time is up, or at once if waiting cannot
-        help.
-        """
+        """Open a verified, authenticated connection. Raises ConnectError on timeout, or at once if retrying cannot help."""
         with self._refused.attempt(login):
             return self._connect(login)
 
@@ -98,7 +96,7 @@ class Connector:
         return wire
 
     def _find_way(self, login: Login) -> tuple[Login, Wire]:
-        """Return the first way on which the host shows its key, and that connection. Nobody has logged in on any."""
+        """Return the first route on which the host shows its key, and that connection. No login has been attempted yet."""
         race: Race[tuple[Login, Wire]] = Race(lambda late: self._drop(late[1], late[0]))
         start = time.monotonic()
         found = race.run((partial(self._follow, way, start), seconds) for way, seconds in self._list_ways(login))
@@ -108,7 +106,7 @@ class Connector:
         return found
 
     def _list_ways(self, login: Login) -> Iterator[tuple[Login, float]]:
-        """Yield each way with its head start."""
+        """Yield each route to the host, with the seconds to wait before the next route is tried too."""
         if login.address:
             yield login, stretched(_HEAD_START)
         for way in self._relays.list_ways(login) if login.mesh_address else ():
@@ -121,7 +119,7 @@ class Connector:
             return way, self._keep_trying(way, partial(self._verified, way, turn=turn), turn, start)
 
     def _open_relay(self, relay: Login, cleanup: ExitStack) -> Wire:
-        """Log in with a single attempt: there are other relays."""
+        """Log in to a relay node. Try only once, because other relays are available."""
         patience = replace(self._patience, total=0.0, auth=0.0, dial=min(self._patience.dial, DIAL), slow=1)
         connector = Connector(patience, self._refused)
         wire = connector.connect(relay)
@@ -129,7 +127,7 @@ class Connector:
         return wire
 
     def _keep_trying(self, login: Login, attempt: Callable[[float], Wire], turn: Turn, start: float) -> Wire:
-        """Repeat the attempt, which gets the seconds for the banner, until the login's patience since `start` is used up."""
+        """Repeat `attempt` until the login's time limit, counted from `start`, expires. `attempt` gets the banner timeout."""
         tries, slow = 0, False
         while True:
             began = time.monotonic()
@@ -191,7 +189,7 @@ class Connector:
         return wire
 
     def _verified(self, login: Login, banner: float, turn: Turn) -> Wire:
-        """A connection whose host has shown an accepted key. Nothing is sent before that."""
+        """Open a connection whose host has shown an accepted key. Nothing is sent before that check."""
         import paramiko
 
         trust = Trust(login)
@@ -212,7 +210,7 @@ class Connector:
         raise trust.mismatch(shown or self._read_host_keys(login, banner))
 
     def _read_host_keys(self, login: Login, banner: float) -> list[str]:
-        """The host's actual keys, as evidence for the error only."""
+        """Read the host's actual keys, only to show them in the error."""
         wire = self._handshake(login, (), banner, Turn())
         shown = wire.host_key_line
         self._drop(wire, login)
@@ -253,7 +251,7 @@ class Connector:
         return self._dial_directly(login, turn)
 
     def _count_user(self, login: Login) -> None:
-        """Count a user of the login's bastion, even one that went past it: `release` cannot tell which way was taken."""
+        """Count a user of the login's bastion, even if the connection bypassed it, because `release` cannot tell the route."""
         if login.bastion is not None:
             shared = self._shared(login.bastion)
             with self._lock:

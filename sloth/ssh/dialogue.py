@@ -27,11 +27,11 @@ _BLOCK = 256 * 1024  # bytes
 
 
 class Ended(Exception):
-    """The script, or the connection to it, ended before its answer."""
+    """The script, or the connection to the script, ended before it responded."""
 
 
 class Stream(Protocol):
-    """What a socket and a channel of SSH have in common."""
+    """The methods that a socket and an SSH channel have in common."""
 
     def sendall(self, data: bytes, /) -> None: ...
     def recv(self, size: int, /) -> bytes: ...
@@ -43,7 +43,7 @@ class Dialogue:
     """A running script. It reads a request from each line, and ends each answer with the line `$mark EXIT-CODE`."""
 
     def __init__(self, stream: Stream, script: str) -> None:
-        """Raises Ended."""
+        """Send the script over `stream`, and wait until the script has started. Raises Ended."""
         mark = secrets.token_hex(16)
         self._stream = stream
         self._output = bytearray()
@@ -55,7 +55,7 @@ class Dialogue:
             self._receive()
 
     def ask(self, request: str, data: bytes = b"") -> tuple[int, bytes]:
-        """Send a request, and the bytes that it announces. Returns exit code and output. Raises Ended."""
+        """Send a request line, followed by `data`. Return the exit code and the output. Raises Ended."""
         self._send(f"{request}\n".encode() + data)
         while not (self._output.endswith(b"\n") and self._ending in self._output[-64:]):
             self._receive()
@@ -119,7 +119,7 @@ def start_on_node(login: Login, script: str) -> Iterator[Dialogue]:
 
 @contextmanager
 def start_here(script: str) -> Iterator[Dialogue]:
-    """Run the script on this machine, in a session of its own: signals for sloth do not cut its clean-up short. Raises Ended."""
+    """Run the script on this machine in its own session, so that signals for sloth do not interrupt its cleanup. Raises Ended."""
     near, far = socket.socketpair()
     environment = {"PATH": os.environ.get("PATH", os.defpath)}
     with far:

@@ -30,7 +30,7 @@ Report = Callable[[int], None]  # gets the bytes so far
 
 @dataclass(frozen=True)
 class Saved:
-    """How a command ended, and the digest of its output, on which the node and this machine agree."""
+    """A command's exit code and stderr, and the digest of its output, on which the node and this machine agree."""
 
     exit: int
     err: str

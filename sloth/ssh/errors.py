@@ -1,4 +1,4 @@
-"""Failures of connections as errors that say what to do: not reached, refused, lost, too slow."""
+"""Converts SSH failures, such as an unreachable host, a refusal, a lost connection or a timeout, to errors with hints."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _SUDO_ASKS = re.compile(rb"a password is required|interactive authentication is 
 
 
 class RelayDown(Exception):
-    """The node through which a way leads cannot be logged in to."""
+    """The login to the node through which a route leads has failed."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class Trouble:
-    """A failed attempt and its meaning."""
+    """A failed connection attempt: the error, and the kind of failure, which decides whether to retry."""
 
     kind: Kind
     error: ConnectError
@@ -41,14 +41,14 @@ class Trouble:
         return {"boot": total, "slow": total, "auth": auth, "final": 0.0}[self.kind]
 
     def final(self, tries: int, seconds: float) -> ConnectError:
-        """The error with the number of attempts."""
+        """Return the error to raise after the last attempt, with the number of attempts in its detail."""
         if self.kind != "final":
             self.error.detail += f"\ntried {tries} times in {seconds:.0f} s"
         return self.error
 
 
 def explain(cause: Exception, login: Login, *, waited: bool = False) -> Trouble:
-    """Interpret an exception of the network or paramiko. Others are defects and are raised again.
+    """Classify a network or paramiko exception. Any other exception is a defect and is raised again.
 
     `waited`: the attempt took all the time that a handshake may take.
     """
@@ -83,7 +83,10 @@ def explain_no_way(login: Login) -> ConnectError:
 
 
 def explain_ways(login: Login, own: Exception | None, others: Sequence[Exception]) -> Exception:
-    """Build the one error of a node that no way has led to. `own`: that of its own address; `others`: those through relays."""
+    """Build one error for a node that no route has reached.
+
+    `own` is the error of its own address, `others` those of the relays.
+    """
     for failure in (own, *others):
         if failure and not isinstance(failure, (ConnectError, RelayDown)):
             return failure
@@ -103,7 +106,10 @@ def explain_ways(login: Login, own: Exception | None, others: Sequence[Exception
 
 
 def _is_silence(cause: Exception) -> bool:
-    """Paramiko has no class for its timeouts: they are plain SSHExceptions, or "Authentication timeout." (auth_handler.py)."""
+    """Return whether `cause` is a paramiko timeout.
+
+    These have no class: they are plain SSHExceptions, or "Authentication timeout." (auth_handler.py).
+    """
     import paramiko
 
     from sloth.ssh.transport import HandshakeTimeout
@@ -112,7 +118,7 @@ def _is_silence(cause: Exception) -> bool:
 
 
 def name_place(login: Login) -> str:
-    """Say where the login leads. One without an address stands for a single way through the mesh."""
+    """Describe the address and port of a login. A login without an address stands for one route through the mesh."""
     if not login.address and login.relays:
         return f"{login.mesh_address} port {login.port} through {login.relays[0].node}"
     return f"{login.address} port {login.port}"
@@ -138,7 +144,10 @@ def _auth(cause: Exception, login: Login) -> Trouble:
 
 
 def _bastion(cause: Exception, login: Login) -> Trouble:
-    """RFC 4254, 5.1: reason 1 is 'administratively prohibited', 2 is 'connect failed'."""
+    """Classify a channel that a bastion did not open.
+
+    In RFC 4254, 5.1, reason 1 is "administratively prohibited" and 2 is "connect failed".
+    """
     code = getattr(cause, "code", 0)
     if code == 1:
         hop = login.bastion or next(iter(login.relays), None)
@@ -244,7 +253,7 @@ def _evidence(reason: str, err: bytes) -> str:
 
 
 def lost(login: Login, doing: str, reason: str, err: bytes = b"") -> ConnectError:
-    """The connection was lost during an operation, which may or may not have completed."""
+    """Build the error for a connection that was lost during an operation, which may or may not have completed."""
     return ConnectError(
         "connect/lost",
         f"{login.node}: connection lost during: {doing}",
@@ -255,7 +264,7 @@ def lost(login: Login, doing: str, reason: str, err: bytes = b"") -> ConnectErro
 
 
 def garbled(login: Login, doing: str, *, sent: str, received: str, err: bytes) -> ConnectError:
-    """What arrived has another digest than what the node sent."""
+    """Build the error for received data whose digest differs from the digest of the data that the node sent."""
     cause = f"a program that the login of {login.user} starts in the background may print into the stream"
     return ConnectError(
         "connect/garbled",
@@ -267,7 +276,7 @@ def garbled(login: Login, doing: str, *, sent: str, received: str, err: bytes) -
 
 
 def overdue(login: Login, doing: str, seconds: float, err: bytes) -> StepError:
-    """The steps did not stop at their time limit."""
+    """Build the error for steps that did not finish within their time limit."""
     return StepError(
         "step/overdue",
         f"{login.node}: timed out after {seconds:.0f} s: {doing}",
@@ -278,7 +287,7 @@ def overdue(login: Login, doing: str, seconds: float, err: bytes) -> StepError:
 
 
 def flooded(login: Login, doing: str, limit: int) -> StepError:
-    """An output exceeded its limit."""
+    """Build the error for output that exceeded its size limit."""
     return StepError(
         "step/too-much-output",
         f"{login.node}: more than {limit >> 20} MiB of output from: {doing}",
@@ -292,7 +301,7 @@ def says_sudo_refused(noise: bytes) -> bool:
 
 
 def needs_sudo_password(login: Login, evidence: str) -> ConnectError:
-    """Sudo asks for a password, and there is none to give."""
+    """Build the error for a host on which sudo asks for a password that sloth cannot give."""
     if login.unconfirmed_key:
         return ConnectError(
             "connect/sudo-refused",
@@ -323,7 +332,7 @@ def wrong_sudo_password(login: Login) -> ConnectError:
 
 
 def refused_sudo(login: Login, err: bytes) -> ConnectError:
-    """Sudo needs a password or a terminal, or does not allow the user."""
+    """Build the error for a sudo that needs a password or a terminal, or that does not allow the user."""
     if _SUDO_ASKS.search(err):
         return needs_sudo_password(login, _evidence("", err).strip())
     problem, rule = "may not use sudo", f"{login.user} ALL=(ALL) ALL"

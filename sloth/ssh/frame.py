@@ -1,4 +1,4 @@
-"""The frame around every script that sloth runs on a node, and around its output.
+"""Wraps every script that sloth runs on a node in markers, which separate the script's output from the login shell's.
 
 sshd starts commands through the user's login shell, which may be of any family, print what it likes, and change the exit code.
 So that shell gets only the word `sh`, the script follows on stdin, and the node answers on stdout between random marks:
@@ -71,7 +71,7 @@ class Frame:
         ]
 
     def feed(self, data: bytes) -> None:
-        """Take the next bytes of the channel's stdout."""
+        """Process the next bytes of the channel's stdout."""
         data = self._pending + data
         while self._parts:
             boundary, take = self._parts[0]
@@ -90,7 +90,7 @@ class Frame:
         self.outcome = self._parse_trailer()
 
     def add_noise(self, data: bytes) -> None:
-        """Take bytes that are not the script's."""
+        """Store output that does not come from the script, such as messages of the login shell."""
         self.noise = (self.noise + data)[-_TAIL:]
         self.noise_size += len(data)
 

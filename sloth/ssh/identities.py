@@ -31,7 +31,7 @@ _asking = threading.Lock()
 
 
 class Keyring:
-    """The keys of one login. `skipped` says in words which could not be used."""
+    """The private keys of one login. `skipped` explains which keys could not be used."""
 
     def __init__(self, login: Login) -> None:
         self._login = login
@@ -138,7 +138,7 @@ class Keyring:
         return key
 
     def _unlock(self, file: KeyFile) -> paramiko.PKey | None:
-        """Ask for the passphrase, once for the process."""
+        """Decrypt the file's key with a passphrase from the user. Each key is asked for only once per process."""
         ask = self._login.ask_secret
         if not file.private or not file.is_encrypted or ask is None:
             return None
@@ -154,7 +154,7 @@ class Keyring:
 
 
 def describe_ignored(login: Login) -> list[str]:
-    """Lines of evidence about what ssh does and sloth does not."""
+    """Return an error detail line for each option of the user's SSH configuration that sloth ignores."""
     return [f"sloth does not follow {option} of your SSH configuration" for option in login.ignored_options]
 
 

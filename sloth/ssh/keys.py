@@ -86,7 +86,7 @@ class Encrypted(Exception):
 
 
 class KeyFile:
-    """A configured key: a private key, or the public one of a key in an agent."""
+    """A configured key file: a private key, or the public key of a private key that an SSH agent holds."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -121,7 +121,7 @@ class KeyFile:
 
 
 def certified(key: paramiko.PKey, paths: Iterable[str]) -> Iterator[paramiko.PKey]:
-    """Yield the key with each of these certificates that is its own."""
+    """Yield a copy of `key` for each certificate in `paths` that belongs to the key."""
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
 
@@ -139,7 +139,7 @@ def certified(key: paramiko.PKey, paths: Iterable[str]) -> Iterator[paramiko.PKe
 
 
 def as_agent_holds(key: paramiko.PKey) -> paramiko.PKey:
-    """Make an agent's certificate sign as itself: paramiko asks for its plain key, which the agent may not hold."""
+    """Make an agent's certificate sign as a certificate. Paramiko would ask for the plain key, which the agent may not hold."""
     import paramiko
 
     if not isinstance(key, paramiko.AgentKey) or "-cert-" not in key.name:
@@ -150,7 +150,7 @@ def as_agent_holds(key: paramiko.PKey) -> paramiko.PKey:
 
 
 def tolerate_refusal(key: paramiko.PKey, report: Callable[[], None]) -> paramiko.PKey:
-    """Make an agent's refusal to sign count as a rejected key, so that the next is tried: paramiko ends the connection.
+    """Treat an agent's refusal to sign as a rejected key, so that the next key is tried. Paramiko would end the connection.
 
     Unlike ssh, paramiko has each key sign before it knows whether the host takes it, also a security key that is not plugged in.
     """
@@ -176,14 +176,14 @@ def public_line(key: Any) -> str:
 
 
 def _copy(key: _Key) -> _Key:
-    """Keys are shared by connections, and an agent's cannot be copied by `copy`."""
+    """Return a shallow copy of a key. Connections share their keys, and the `copy` module cannot copy an agent's key."""
     made = object.__new__(type(key))
     made.__dict__.update(key.__dict__)
     return made
 
 
 def _line(text: str) -> bytes:
-    """The key in a line such as `ssh-ed25519 AAAA… comment`; empty if it is not one."""
+    """Return the key's bytes from a line such as `ssh-ed25519 AAAA… comment`, or empty bytes for any other text."""
     words = text.split(None, 2)
     try:
         blob = base64.b64decode(words[1], validate=True)
@@ -193,7 +193,7 @@ def _line(text: str) -> bytes:
 
 
 def _public(text: str) -> bytes:
-    """The public part of OpenSSH's format, which is readable without the passphrase (OpenSSH: PROTOCOL.key)."""
+    """Return the public key inside an OpenSSH private key, which is readable without the passphrase (OpenSSH: PROTOCOL.key)."""
     import paramiko
 
     found = _OPENSSH.search(text)

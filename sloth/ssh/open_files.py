@@ -1,4 +1,4 @@
-"""Makes room for one connection to each node."""
+"""Raises the limit on open files, so that sloth can keep one connection to each node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tries several ways to one host together, each with a head start on the next (as RFC 8305 does for addresses)."""
+"""Tries several routes to one host concurrently, each with a head start on the next (as RFC 8305 does for addresses)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _HEAD_STARTS = 4  # for a way on which the host answers: it is more likely that 
 
 
 class Beaten(Exception):
-    """Another way has won, or nobody waits for this one any more."""
+    """Another route has won the race, or nobody is waiting for this route any more."""
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class _Signals:
 
 
 class Turn:
-    """Connects one way with its race. By itself, it stands for a way that has no rival."""
+    """One route's handle on its race. Created without `signals`, it represents a route that has no competitor."""
 
     def __init__(self, signals: _Signals | None = None) -> None:
         self._signals = signals or _Signals()
@@ -36,23 +36,23 @@ class Turn:
         return not self._signals.last_round.is_set()
 
     def end_retries(self) -> None:
-        """Tell all ways that waiting cannot help. Each still makes one attempt."""
+        """Tell all routes that retrying cannot help. Each route still makes one attempt."""
         self._signals.last_round.set()
 
     def give_way(self) -> None:
-        """Let the next way start now. This one goes on."""
+        """Let the next route start now. This route continues too."""
         self.has_head_start = False
         with self._signals.changed:
             self._signals.changed.notify_all()
 
     def pause(self, seconds: float = 0.0) -> None:
-        """Wait that long. Raises Beaten as soon as the race is over."""
+        """Wait for `seconds`. Raises Beaten as soon as the race is over."""
         if self._signals.over.wait(seconds):
             raise Beaten
 
 
 class Race(Generic[T]):
-    """Use once. `discard` gets what a way returns too late."""
+    """Runs several routes concurrently and keeps the first result. `discard` receives late results. Use an instance only once."""
 
     def __init__(self, discard: Callable[[T], None]) -> None:
         self.failures: dict[int, Exception] = {}  # by the index of the way
@@ -64,7 +64,7 @@ class Race(Generic[T]):
         self._winner: T | None = None
 
     def run(self, ways: Iterable[tuple[Callable[[Turn], T], float]]) -> T | None:
-        """Return the first result, or None if all ways have failed. Each comes with its head start in seconds."""
+        """Return the first result, or None if all routes fail. `ways` pairs each route with its head start in seconds."""
         try:
             for index, (way, head_start) in enumerate(ways):
                 self._await_turn(self._start(index, way), head_start)

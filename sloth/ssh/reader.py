@@ -1,4 +1,4 @@
-"""Reads the output of many commands of a node over one connection, which is made again after a break."""
+"""Reads the output of many commands on a node over one connection, and reconnects after an interruption."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Reader:
         self._wire: Wire | None = None
 
     def read(self, script: str, path: str) -> Output:
-        """Like `read_once`, but wait for the end of a break."""
+        """Run the script with `path` as its `$1`. After an interruption, wait, reconnect and run the script again."""
         reconnect = Reconnect()
         while True:
             try:

@@ -15,7 +15,10 @@ _FRESH = 30.0  # seconds in which nobody has repaired it yet
 
 
 class RefusedLogins:
-    """Thread-safe. A node that has admitted any login is asked again, because that session may have added the key."""
+    """A thread-safe cache of refused logins.
+
+    A node that accepted any login is tried again, as that session may have added the key.
+    """
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
@@ -24,7 +27,7 @@ class RefusedLogins:
 
     @contextmanager
     def attempt(self, login: Login) -> Iterator[None]:
-        """Remember a refusal in the block. Raises the earlier refusal of the same login instead of entering."""
+        """Remember a refusal that the block raises. If the same login was refused recently, raise that error instead."""
         key = replace(login, patience=0.0, waits_once=False, mesh_address="")
         until, earlier = self._refusals.get(key, (0.0, None))
         if earlier and self._clock() < until and not login.is_booting and login.node not in self._admitting:

@@ -1,4 +1,4 @@
-"""Ways to a node's mesh address through other nodes. These only pass bytes on: SSH with the node is end to end."""
+"""Routes connections to a node's mesh address through other nodes. A relay only forwards bytes, so SSH stays end to end."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _CONNECTED = b"starting data transfer loop"  # what `socat -d -d` says then
 
 @dataclass
 class _Relay:
-    """The connection to one relay, which all ways through it share."""
+    """The connection to one relay, which all routes through that relay share."""
 
     connecting: threading.Lock = field(default_factory=threading.Lock)
     wire: Wire | None = None
@@ -53,13 +53,13 @@ class Relays:
         self._spares: dict[str, Login] = {}
 
     def note_answer(self, login: Login) -> None:
-        """Remember a node that was reached at its own address: all that the logins name may be out of reach."""
+        """Keep a directly reached node as a spare relay, because all relays that the logins name may be unreachable."""
         with self._lock:
             if login.node in self._spares or len(self._spares) < _SPARES:
                 self._spares[login.node] = replace(login, mesh_address="", relays=(), patience=0.0, waits_once=False)
 
     def list_ways(self, login: Login) -> Iterator[Login]:
-        """Yield a login without an address for each relay and port. Lazy, because other nodes answer meanwhile."""
+        """Yield a login without an address for each relay and port. This is lazy, as more nodes may respond meanwhile."""
         inside = replace(login, address="", bastion=None, proxy_command="", direct_first=False)
         for relay in self._list_relays(login):
             # The login's port may be one that a router forwards, or that a container publishes.
@@ -75,7 +75,7 @@ class Relays:
 
     @contextmanager
     def hold(self, login: Login) -> Iterator[_Relay]:
-        """Keep the relay's connection open, once there is one."""
+        """Keep the relay's connection open during the block. This does not open the connection."""
         relay = self._find(login)
         with self._lock:
             relay.users += 1
@@ -126,7 +126,7 @@ class Relays:
 
 
 def _dial_with_small_segments(wire: Wire, way: Login) -> Any:
-    """Let socat on the relay connect; None if it cannot be run. Raises OSError.
+    """Connect to the node through socat on the relay, or return None if socat cannot run. Raises OSError.
 
     A forwarded connection has full-size segments. It would stall on a path that has narrowed, and only SSH can repair that.
     """

@@ -1,4 +1,4 @@
-"""The Kubernetes API through SSH: one connection to a control-plane node, and a channel on it for each connection to the API.
+"""Tunnels the Kubernetes API through one SSH connection to a control-plane node, with one channel per API connection.
 
 Opens no port on this machine. TLS is end to end between client and API server; the node only forwards bytes.
 """
@@ -45,7 +45,7 @@ _LINGER = 15.0  # seconds that the connection outlives its last channel
 
 
 class SshRoute:
-    """Connects on first use. Thread-safe.
+    """A thread-safe SSH tunnel to the API server, which connects on first use.
 
     If a node does not answer or its connection is lost, it switches to the next one. `endpoints` is asked once, in the
     thread that needs it. `report` hears in words that something was passed over. `explain` may add to the error
@@ -180,7 +180,7 @@ class SshRoute:
         self._shared.release(late[1])
 
     def _adopt(self, endpoint: ApiEndpoint, link: Link, failures: Mapping[int, Exception]) -> Link:
-        """Put the winner first, and say why the nodes before it were passed over."""
+        """Move the node that won the race to the front of the list, and report why the nodes before it were skipped."""
         place = self._endpoints.index(endpoint)
         reasons = [_describe_skip(skipped, failures.get(index)) for index, skipped in enumerate(self._endpoints[:place])]
         if endpoint is not self._before:
@@ -207,7 +207,7 @@ class SshRoute:
             self._shared.release(link, has_failed=has_failed)
 
     def _over(self, wire: Wire) -> None:
-        """A channel was closed. Some time after the last one, the SSH connection is closed too."""
+        """Count a closed channel. Some time after the last channel has closed, the SSH connection is closed too."""
         with self._count:
             self._users[wire] -= 1
             idle = not self._users[wire]
@@ -253,7 +253,7 @@ DEAF = 75.0  # seconds of silence after which an SSH connection counts as dead; 
 
 
 class Bridge:
-    """One channel and one socket pair. Both end when either side ends; then `over` is called once."""
+    """Copies data between an SSH channel and a socket pair. When either side ends, both are closed and `over` is called once."""
 
     def __init__(self, wire: Wire, channel: paramiko.Channel, over: Callable[[], None]) -> None:
         self._wire, self._channel, self._over = wire, channel, over

@@ -30,7 +30,7 @@ class Link:
 
 
 class SharedLogins:
-    """Thread-safe. A connection ends when it has no user and is no longer offered to others."""
+    """A thread-safe pool of SSH connections. A connection closes when it has no user and is no longer offered to others."""
 
     def __init__(self, *, is_sharing: bool = False) -> None:
         self._is_sharing = is_sharing
@@ -56,7 +56,7 @@ class SharedLogins:
         return link
 
     def release(self, link: Link, *, has_failed: bool = False) -> None:
-        """Stop using a connection. One that `has_failed` gets no further user."""
+        """Stop using a connection. With `has_failed`, the connection is not offered to further users."""
         key = _identify(link.login)
         with self._lock:
             link.users -= 1

@@ -1,4 +1,4 @@
-"""Remembers the nodes that a command has waited for in vain, so that its next check does not wait again."""
+"""Remembers the nodes that timed out during a command, so that the command's next check does not wait for them again."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class _Failure(NamedTuple):
 
 
 class SilentNodes:
-    """Thread-safe if each node is used by one thread at a time.
+    """The nodes that have timed out. Thread-safe if each node is used by one thread at a time.
 
     A node that has answered once is never given up: it may be restarting, or have work that must be undone.
     """
@@ -34,14 +34,17 @@ class SilentNodes:
         self._failures: dict[str, _Failure] = {}
 
     def note_answer(self, login: Login) -> None:
-        """If the node was silent before, what cured it, such as a firewall's new rule, may have cured the others too."""
+        """Note that a node has responded.
+
+        If it was unreachable, forget all failures: its fix, such as a firewall rule, may have fixed the others too.
+        """
         if login.node in self._failures:
             self._failures.clear()
         self._answered.add(login.node)
 
     @contextmanager
     def attempt(self, login: Login) -> Iterator[None]:
-        """Remember a timeout of the block. For a login that `waits_once`, raises the earlier one instead of entering."""
+        """Remember a timeout that the block raises. For a login that `waits_once`, raise an earlier timeout instead."""
         way = replace(login, patience=0.0, waits_once=False)  # another address, host key or relay is worth a new try
         began = self._clock()
         earlier = self._failures.get(login.node)

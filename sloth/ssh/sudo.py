@@ -36,7 +36,7 @@ _Account = tuple[str, str, int, str]  # node, address, port, user; hosts in two 
 
 
 class _Memory:
-    """What sudo has answered in this process."""
+    """What this process has learned from sudo: which accounts need no password, and which passwords were accepted or rejected."""
 
     def __init__(self) -> None:
         self.unasked: set[_Account] = set()
@@ -56,14 +56,14 @@ class _Rejected(Exception):
 
 
 def as_logged_in(login: Login, wire: Wire) -> Login:
-    """The login with the user that the host has let in."""
+    """Return the login with the user name that the host has accepted."""
     if not login.other_user or wire.get_username() != login.other_user:
         return login
     return replace(login, user=login.other_user, other_user="", sudo=login.other_user != "root")
 
 
 def may_be_asked(login: Login) -> bool:
-    """Whether to let sudo ask. Otherwise `sudo -n` saves a round trip."""
+    """Return whether sudo may prompt for a password. If not, `sudo -n` is used, which saves a round trip."""
     if login.unconfirmed_key:  # whoever has got hold of an invitation could print a prompt
         return False
     has_source = login.sudo_password or login.ask_secret or own_secrets.environment().get(PASSWORD_VARIABLE)
@@ -71,13 +71,13 @@ def may_be_asked(login: Login) -> bool:
 
 
 def explain_refusal(login: Login, noise: bytes) -> ConnectError:
-    """The error for a refusal of `sudo -n`. The rules may have changed, so the next attempt lets sudo ask."""
+    """Return the error for a refusal of `sudo -n`. The sudo rules may have changed, so the next attempt lets sudo prompt."""
     _memory.unasked.discard(_account(login))
     return refused_sudo(login, noise)
 
 
 def start_as_root(wire: Wire, login: Login, open_channel: Callable[[], Any], script: str, *arguments: str) -> Any:
-    """Return a channel on which `sh` runs the script as root, with nothing of sudo's left to read.
+    """Return a channel on which `sh` runs the script as root. All of sudo's own output has already been read.
 
     `script` is one line without single quotes, so that every login shell reads it alike. Raises ConnectError, CredentialsError.
     """
@@ -130,7 +130,7 @@ def _answer(started: _Attempt, login: Login, password: Secret) -> None:
 
 
 def _answer_as_typed(started: _Attempt, login: Login, attempt: Callable[[], _Attempt]) -> _Attempt:
-    """Use what the user has typed, or ask. Other hosts get a password only after one has accepted it."""
+    """Send a password that the user typed earlier, or ask for one. Other hosts get a password only after one host accepted it."""
     account = _account(login)
     with _memory.terminal:
         known = _memory.accepted.get(account) or _memory.typed
@@ -157,7 +157,7 @@ def _answer_as_typed(started: _Attempt, login: Login, attempt: Callable[[], _Att
 
 
 def _ask_and_answer(started: _Attempt, login: Login) -> None:
-    """Needs the terminal's lock."""
+    """Ask the user for the sudo password and send it. The caller must hold the terminal's lock."""
     if _memory.has_given_up or login.ask_secret is None:
         if any(rejected == _account(login) for rejected, _ in list(_memory.rejected)):
             raise wrong_sudo_password(login)
@@ -197,7 +197,7 @@ class _Attempt:
         return outcome == "prompt"
 
     def answer(self, password: Secret) -> None:
-        """Raises _Rejected, ConnectError."""
+        """Send the password, and wait until the command starts. Raises _Rejected or ConnectError."""
         self._out.clear()
         self._err.clear()
         self.channel.sendall(os.fsencode(password.reveal()) + b"\n")
@@ -222,7 +222,7 @@ class _Attempt:
         return bytes(self._out + self._err)
 
     def _await(self) -> str:
-        """Return `begun`, `prompt` or `ended`."""
+        """Wait until the command starts, sudo prompts or the channel ends. Return `begun`, `prompt` or `ended`."""
         channel, until = self.channel, time.monotonic() + stretched(_TIMEOUT)
         while True:
             has_ended = channel.eof_received or channel.closed

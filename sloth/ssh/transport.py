@@ -81,7 +81,7 @@ class Wire(paramiko.Transport):
     )
 
     def __init__(self, sock: Any, key_types: Sequence[str], banner_timeout: float = _BANNER_TIMEOUT) -> None:
-        """`key_types`: host key algorithms to negotiate; empty = all that paramiko supports."""
+        """Wrap `sock`. `key_types` are the host key algorithms to negotiate; if empty, all that paramiko supports."""
         super().__init__(sock, packetizer_class=Packets)
         self.banner_timeout = self.handshake_timeout = banner_timeout
         if key_types:
@@ -116,7 +116,7 @@ class Wire(paramiko.Transport):
             raise HandshakeTimeout(f"the key exchange timed out after {seconds:.0f} s")
 
     def probe(self) -> None:
-        """Send a keep-alive request. Any answer ends `silence`, also a refusal (RFC 4254, 4)."""
+        """Send a keep-alive request. Any response, even a refusal, resets the idle time (RFC 4254, 4)."""
         if self.in_kex:
             return  # new keys are being made: the peer is not silent, and sending would wait for itself
         message = paramiko.Message()

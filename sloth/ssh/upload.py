@@ -24,7 +24,7 @@ _PIECE = 256 * 1024  # bytes read from a local file at a time; progress advances
 
 
 def as_step(step: Step) -> Step:
-    """The check of an upload as a step for a batch, which stops if the file is missing or different."""
+    """Convert an upload to a batch step that stops the batch if the file is missing or differs. Other steps stay unchanged."""
     if not isinstance(step, Upload):
         return step
     check = upload_check(step)

@@ -1,4 +1,4 @@
-"""The key file: the backup keys beside the backups, encrypted for SSH keys and passphrases.
+"""Reads and writes the key file, which holds the backup keys beside the backups, encrypted for SSH keys and passphrases.
 
 Anybody can encrypt for a public SSH key, so a file that opens is not yet genuine. docs/decisions/0153-key-file.md
 """
@@ -136,7 +136,7 @@ def list_proven(ring: Sequence[Keys]) -> Iterator[str]:
 
 
 def _name_file(cluster: str, key: str) -> str:
-    """Name the file after its key, so that a new cluster with the same name does not overwrite the keys of older backups."""
+    """Return a file name that contains `key`, so that a new cluster of the same name does not overwrite older backups' keys."""
     return f"{cluster}-{key[:16]}{_SUFFIX}"
 
 

@@ -1,4 +1,4 @@
-"""The store of clusters that sloth did not create, encrypted with the key of the records."""
+"""Opens the store of connections to clusters that sloth did not create. The store is encrypted with the records' key."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 def vault_in(root: Path) -> Vault:
-    """Return the user's store. The key is read on first use. `root`: sloth's folder."""
+    """Return the user's connection store in sloth's data directory `root`. The key is read on first use."""
     from sloth.files.durable import replace_file
     from sloth.state.vault import Vault
 

@@ -1,4 +1,4 @@
-"""Sealing a record: AES-256-GCM with everything that identifies it authenticated alongside.
+"""Encrypts and decrypts records with AES-256-GCM, and authenticates the header that identifies each record.
 
 File: one JSON line (the header: schema, cluster, revision, key derivation, salt, nonce), then the ciphertext. The header is
 the associated data, so a record cannot pass for another cluster's or another revision. Two further fields of the header only
@@ -76,7 +76,7 @@ class Sealed:
 
 
 def seal(plain: bytes, keys: Keys, about: dict[str, Any], *, like: Sealed | None = None) -> bytes:
-    """Encrypt. `about` is readable and authenticated. With the salt of `like`, its derived key can be reused."""
+    """Encrypt `plain`. `about` stays readable but is authenticated. Passing `like` reuses its salt, and so its derived key."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     how = _as_before(keys, like) or _new_key_settings(keys)
@@ -108,7 +108,7 @@ def _as_before(keys: Keys, like: Sealed | None) -> dict[str, Any] | None:
 
 
 def split(blob: bytes) -> Sealed:
-    """Split into header and body. Raises Unsealable, also if the digest shows a change."""
+    """Split an encrypted file into its header and body. Raises Unsealable if it is malformed or its digest shows a change."""
     line, newline, body = blob.partition(b"\n")
     try:
         header = json.loads(line)

@@ -1,4 +1,4 @@
-"""What differs between two revisions of a record. Secrets are compared, and never shown."""
+"""Compares two revisions of a record. Secrets are compared, but never shown."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ Path = tuple[str, ...]
 
 
 def differences(old: Record, new: Record) -> list[dict[str, Any]]:
-    """Path, value before and value after, in the order of the record. What is whole new or gone has one line."""
+    """Return each difference's path, old value and new value, in the record's order.
+
+    A wholly added or removed part is one row.
+    """
     before, after = (_children(_mark_secrets(record)) for record in (old, new))
     return [row for name in before if name not in _OF_EVERY_SAVE for row in _compared((name,), before[name], after[name])]
 
@@ -28,7 +31,7 @@ def _mark_secrets(record: Record) -> Record:
 
 
 def lines(rows: Sequence[Mapping[str, Any]]) -> str:
-    """For people: `~` changed, `+` new, `-` gone."""
+    """Format the differences for people, with `~` for changed, `+` for added and `-` for removed."""
     found = []
     for row in rows:
         sign = "~" if row["before"] and row["after"] else "+" if row["after"] else "-"
@@ -56,7 +59,7 @@ def _has_parts(value: Any) -> bool:
 
 
 def _children(value: Any) -> dict[str, Any]:
-    """Members by name; those of a list by their `name`, else by number."""
+    """Return the members of a value by name. A list item is keyed by its `name`, or else by its index."""
     if is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in fields(value)}
     if isinstance(value, Mapping):

@@ -23,7 +23,7 @@ class OthersRecord(Unsealable):
 
 @dataclass
 class Vault:
-    """Reads the key once, for the first record."""
+    """Encrypts and decrypts one cluster's records. The key is read once, for the first record."""
 
     cluster: str
     ask: Callable[[], Keys]
@@ -44,7 +44,7 @@ class Vault:
         return seal(plain, self._keys, about, like=self._last)
 
     def open(self, blob: bytes, where: str, way_back: Callable[[], str]) -> Record:
-        """Decrypt a record. `way_back()` is the hint for a damaged one. Raises StateError, CredentialsError."""
+        """Decrypt a record. `way_back()` returns the hint for a damaged record. Raises StateError or CredentialsError."""
         try:
             self._last, record = self._parse(blob)
         except WrongPassphrase as error:
@@ -64,7 +64,7 @@ class Vault:
         return self.peek(blob) is not None
 
     def peek(self, blob: bytes) -> Record | None:
-        """The record; None if it cannot be decrypted."""
+        """Decrypt and return the record, or None if it cannot be decrypted."""
         try:
             return self._parse(blob)[1]
         except (NewerRecord, *UNREADABLE):

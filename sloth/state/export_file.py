@@ -58,7 +58,7 @@ def parse_export(plain: bytes) -> Export:
 
 
 def is_portable_path(name: str) -> bool:
-    """Whether an export may have this path: it stays in the folder, and is in no hidden one such as `.git` or `.ssh`."""
+    """Return whether an export may contain this path. It must stay in the directory, and out of hidden ones like `.git`."""
     path = PurePosixPath(name)
     is_plain = bool(path.parts) and str(path) == name and not path.is_absolute() and "\0" not in name
     return is_plain and path.name != ".." and not any(part.startswith(".") for part in path.parts[:-1])

@@ -1,4 +1,4 @@
-"""Which backups the last export opens on another machine. The backups have everything else.
+"""Remembers which backups the last export can find and decrypt on another machine. The backups contain everything else.
 
 The note is not in the record: an export takes no lock, and a new revision would make saved plans stale.
 """
@@ -63,7 +63,7 @@ def read_note(root: Path, cluster: str) -> ExportNote | None:
 
 
 def write_note(root: Path, record: Record, document: Mapping[str, Any], file: Path, at: int) -> None:
-    """Note that this file contains the record and that spec, and opens without this machine. Raises StateError."""
+    """Note that `file` contains the record and the spec `document`, and can be opened without this machine. Raises StateError."""
     path = _path(root, record.cluster)
     keys = keys_of(record)
     locations = [_find_location(record), _read_location(document)]

@@ -1,4 +1,4 @@
-"""Remembers the files that an import has written, until a spec is applied from this computer. Newer ones may replace them."""
+"""Remembers the files that an import wrote, until this computer applies a spec. Until then, newer files may replace them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sloth.files.paths import cluster_dir
 
 @dataclass(frozen=True, kw_only=True)
 class ImportNote:
-    """What sloth has put into the spec's folder. Whatever differs from it is the user's edit."""
+    """The files that sloth has written to the spec's directory. Any difference from them is an edit by the user."""
 
     files: Mapping[str, str]  # real path -> digest
     document: Mapping[str, Any]  # the spec in those files, as loaded

@@ -21,7 +21,7 @@ _NOT_OURS = ("InvalidCiphertextException", "IncorrectKeyException")  # AWS KMS A
 
 
 class AwsKms:
-    """`sloth.state.crypt.Envelope`. Raises CredentialsError for an invalid address."""
+    """Implements `sloth.state.crypt.Envelope` with AWS KMS. Raises CredentialsError for an invalid address."""
 
     def __init__(self, address: str, cluster: str, before: Callable[[], Secret]) -> None:
         self.name = address

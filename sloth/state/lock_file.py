@@ -31,7 +31,7 @@ _log = logging.getLogger(__name__)
 
 
 class LockFile:
-    """Taken by `take`, released by `give_back` or when the process ends. Releasing it twice is safe."""
+    """A cluster's lock in a file. It is released explicitly or when the process ends. Releasing it twice is safe."""
 
     def __init__(self, folder: Path, cluster: str) -> None:
         self._folder = folder
@@ -66,7 +66,7 @@ class LockFile:
                     self._path.unlink(missing_ok=True)
 
     def remove_folder(self, first: Iterable[Path]) -> None:
-        """Delete these files, then the whole folder including the lock. Raises StateError if another run holds the lock."""
+        """Delete the files in `first`, then the whole directory with the lock. Raises StateError if another run holds it."""
         if not is_dir(self._folder):
             return
         self.check()
@@ -127,7 +127,7 @@ class LockFile:
 
     @contextmanager
     def _claimed(self, refusal: Callable[[Owner], StateError]) -> Iterator[Owner | None]:
-        """Hold the guard while no living run has the lock; yield its last owner. Raises `refusal(owner)` if one is alive."""
+        """Hold the flock while no live run has the lock, and yield the last owner. Raises `refusal(owner)` if that is alive."""
         while True:
             seen, living = self._read_owner()
             if living:
@@ -138,7 +138,7 @@ class LockFile:
                     return
 
     def _read_owner(self) -> tuple[bytes, Owner | None]:
-        """Content of the file, and its owner if alive. Never under the guard, which heartbeats need."""
+        """Return the file's content, and its owner if alive. Never call this under the flock, which heartbeats need."""
         before = self._read()
         held = parse_owner(before)
         if held is None or (seen := held.seen()) == "dead":

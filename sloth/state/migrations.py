@@ -44,7 +44,10 @@ def migrate_state(values: Values) -> Values:
 
 
 def build_missing_kit(document: Values) -> Values:
-    """Return the kit for an export that contains only the state. The applied spec is the only file that can be rebuilt."""
+    """Build the `kit` field, with the spec's files, for an export that has only the state.
+
+    Only the applied spec can be rebuilt.
+    """
     files = {_SPEC_FILE: base64.b64encode(yaml_text(document).encode()).decode()} if document else {}
     return {"spec": list(files), "files": files, "stacks": {}, "needs": []}
 

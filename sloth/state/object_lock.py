@@ -26,7 +26,7 @@ _log = logging.getLogger(__name__)
 
 
 class ObjectLock:
-    """Taken by `take`, released by `give_back` or when the process ends. Releasing it twice is safe."""
+    """A cluster's lock in an object store. It is released explicitly or when the process ends. Releasing it twice is safe."""
 
     def __init__(self, store: ObjectStore, folder: str, cluster: str) -> None:
         self._store = store
@@ -63,7 +63,7 @@ class ObjectLock:
         raise self._locked("other runs, which keep taking and releasing it", 0)
 
     def _check_store(self) -> None:
-        """Warn of a store that ignores conditions. Raises StateError for one that refuses them."""
+        """Warn if the store ignores conditional writes. Raises StateError if the store rejects them."""
         honours_conditions = self._store.probe_conditions(self._path)
         if not honours_conditions:
             _log.warning(
@@ -96,7 +96,7 @@ class ObjectLock:
             _log.warning("%s: the lock could not be given back: %s", self._cluster, error)
 
     def drop(self) -> None:
-        """Delete the lock object after everything else. Only for its owner. Raises StateError."""
+        """Delete the lock object, after all other objects. Only the lock's owner may call this. Raises StateError."""
         self.check()
         self._mine = None
         self._halt()
@@ -186,5 +186,5 @@ class ObjectLock:
 
 
 def _unique(mine: Owner) -> bytes:
-    """Make each free lock unique, so that its writer recognises it."""
+    """Return a suffix that makes each free lock's content unique, so that the writer can recognize its own write."""
     return f"\n\n{mine.pid} {time.time_ns()} {os.urandom(6).hex()}".encode()

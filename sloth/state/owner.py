@@ -40,7 +40,7 @@ class Owner:
         return other is not None and all(getattr(self, key) == getattr(other, key) for key in keys)
 
     def seen(self) -> Literal["", "alive", "dead"]:
-        """Whether its process is alive, if it runs on this machine; None elsewhere."""
+        """Return "alive" or "dead" if the owner's process runs on this machine, or "" if it runs elsewhere."""
         if self.place != place() or self.host != socket.gethostname():
             return ""
         started = process_start(self.pid)
@@ -48,11 +48,11 @@ class Owner:
 
     @property
     def age(self) -> float:
-        """Seconds since it took the lock, by its own clock."""
+        """Seconds since the owner took the lock, by the owner's clock."""
         return max(0.0, (time.time() if self.seen() == "alive" else self.heartbeat) - self.since)
 
     def seems_alive(self) -> bool:
-        """Guess without waiting; too weak a reason to take its lock."""
+        """Guess without waiting whether the owner is alive. The guess is too weak a reason to take over the lock."""
         seen = self.seen()
         return seen == "alive" if seen else abs(time.time() - self.heartbeat) <= EXPIRY
 

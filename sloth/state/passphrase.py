@@ -42,7 +42,7 @@ def passphrase(root: Path) -> Secret:
 
 
 def one_text(raw: bytes) -> str:
-    """Normalise the text, whatever wrote it: the locale, Notepad, PowerShell, a Mac's keyboard."""
+    """Decode and normalize a passphrase, which may come from any locale, Notepad, PowerShell or a Mac's keyboard."""
     encoding = "utf-16" if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
     try:
         text = raw.decode(encoding)
@@ -52,7 +52,7 @@ def one_text(raw: bytes) -> str:
 
 
 def readings(text: str) -> list[bytes]:
-    """Encodings to derive keys from: the current one, then older ones for records from before `one_text`.
+    """Return the encodings from which to derive keys: the current one, then those of records from before normalization.
 
     A variable kept its line ending, a file its byte-order mark, letters stayed decomposed, and the locale decoded the bytes.
     """
@@ -65,7 +65,7 @@ def readings(text: str) -> list[bytes]:
 
 
 def _checked(text: str, whence: str) -> Secret:
-    """Refuse an empty passphrase, and one that looks like a generated key, because those are not stretched."""
+    """Refuse an empty passphrase, and a passphrase that imitates a generated key, because generated keys are not stretched."""
     if not text or (text.startswith(KEY_PREFIX) and not _KEY.fullmatch(text)):
         why = f"starts with {KEY_PREFIX} but is not a generated key" if text else "is empty"
         raise CredentialsError(

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def _here(url: str) -> bool:
-    """Whether no address is set. Raises UsageError for an empty variable.
+    """Return whether no state address is set. Raises UsageError if $SLOTH_STATE is set but empty.
 
     It usually comes from a missing CI secret: `up` would find no cluster in the local state and create a second one.
     """
@@ -32,7 +32,7 @@ def _here(url: str) -> bool:
 
 
 def state_at(url: str, data: Path, cluster: str) -> RecordStore:
-    """State of one cluster at an address, or in `data` without one. Raises UsageError, StateError."""
+    """Open one cluster's state at `url`, or in the data directory `data` if `url` is empty. Raises UsageError or StateError."""
     from sloth.state.in_files import StateFile
 
     if _here(url):
@@ -47,7 +47,7 @@ def state_at(url: str, data: Path, cluster: str) -> RecordStore:
 
 
 def clusters_at(url: str, data: Path) -> list[str]:
-    """Names of all clusters there, sorted. Raises UsageError, StateError."""
+    """Return the sorted names of all clusters at `url`, or in `data` if `url` is empty. Raises UsageError or StateError."""
     from sloth.state.in_files import list_clusters
 
     if _here(url):
@@ -71,7 +71,7 @@ def find_local_address(data: Path, cluster: str) -> str | None:
 
 
 def follow_pointers(url: str, data: Path, cluster: str) -> str:
-    """Return the address at which the pointers in shared state end. Raises UsageError, StateError."""
+    """Follow the pointers of a moved shared state from `url`, and return the final address. Raises UsageError or StateError."""
     seen = set()
     while url and url not in seen:  # in a circle, loading names the pointer
         seen.add(url)
@@ -92,7 +92,10 @@ def is_same_store(one: str, other: str, data: Path) -> bool:
 
 
 def open_before_move(url: str, data: Path, cluster: str) -> RecordStore:
-    """Open a state with the generated key if it has that: the user has set the passphrase of the new place by now."""
+    """Open a state that is about to move.
+
+    Use the generated key if it fits, as the passphrase is already that of the new location.
+    """
     from sloth.state.crypt import Unsealable, split
     from sloth.state.in_files import StateFile
     from sloth.state.passphrase import own_key

@@ -1,4 +1,4 @@
-"""The pointer that takes the place of a record which has moved: a header with the new address, and no content."""
+"""Defines the pointer that replaces a record after a move: a header with the new address, and no content."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ _SCHEMA = 1000
 
 
 def build_pointer(cluster: str, revision: int, address: str) -> bytes:
-    """Return the content of the file. `sloth state list` of every release shows its verb."""
+    """Return the content of a pointer file. Its `verb` names the new address, which `sloth state list` of every release shows."""
     header = {"magic": MAGIC, "schema": _SCHEMA, "cluster": cluster, "revision": revision}
     return json.dumps({**header, "verb": f"moved to {address}", "movedTo": address}).encode() + b"\n"
 
 
 def read_pointer(blob: bytes | None) -> str:
-    """Return the address; empty for anything but a pointer."""
+    """Return the address in a pointer file, or "" if `blob` is not a pointer."""
     try:
         return str(split(blob).header.get("movedTo", "")) if blob and b'"movedTo"' in blob else ""
     except Unsealable:

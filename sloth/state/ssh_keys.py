@@ -1,4 +1,4 @@
-"""Keeps the cluster's newest SSH key when a rollback or an import replaces the record: machines do not go back with it."""
+"""Keeps the cluster's newest SSH key when a rollback or import replaces the record, because the machines keep the new key."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.model.record import NodeRecord, Record
 
 
 def with_newer_ssh_keys(record: Record, present: Record) -> Record:
-    """Take over what `present` knows of later rotations. Keys tell which is later, because an import renumbers revisions."""
+    """Add to `record` the later key rotations from `present`. The keys show which is later, as an import renumbers revisions."""
     has_same_key = record.ssh_public_key == present.ssh_public_key
     if not record.ssh_public_key:
         return record
@@ -36,7 +36,10 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
 
 
 def _with_keys_of_other_machines(merged: Record, record: Record, present: Record) -> Record:
-    """Keep the key of machines that `present` does not know. A restore onto others makes a new key, which never reaches them."""
+    """Keep the old key for machines that `present` does not know.
+
+    A restore onto other machines creates a key that never reaches them.
+    """
     made = {name: node for name, node in record.nodes.items() if node.host_keys and not node.host}
     unknown = [name for name, node in made.items() if set(node.host_keys).isdisjoint(present.node(name).host_keys)]
     keys = {name: {"ssh_key": record.ssh_key_for(name)} for name in unknown if not _count_due(merged.node(name))}
@@ -44,7 +47,7 @@ def _with_keys_of_other_machines(merged: Record, record: Record, present: Record
 
 
 def _rank_stage(record: Record) -> tuple[bool, bool]:
-    """Order records with the same key: its predecessor is being removed, it is alone, its successor is being added."""
+    """Rank records with the same key by rotation stage: the old key is being removed, no rotation, a new key is being added."""
     return not record.ssh_old_public, bool(record.ssh_next_public)
 
 

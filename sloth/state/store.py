@@ -57,7 +57,10 @@ class Lock(Protocol):
 
 
 class RecordStore(ABC):
-    """Implements `StoredState` except for storage. `local` = files on this machine that belong to the record."""
+    """The base class of `StoredState` implementations. Subclasses provide the storage.
+
+    `local` is the record's local directory.
+    """
 
     def __init__(self, vault: Vault, lock: Lock, where: str, local: Path | None = None) -> None:
         self._vault = vault
@@ -68,7 +71,7 @@ class RecordStore(ABC):
 
     @abstractmethod
     def _changing(self) -> AbstractContextManager[None]:
-        """Context of each compare-and-swap."""
+        """Return the context in which each compare-and-swap runs."""
 
     @abstractmethod
     def _read(self) -> bytes | None:
@@ -118,7 +121,7 @@ class RecordStore(ABC):
             return self._put(_keep_schema(record, current), revision)
 
     def restore(self, record: Record) -> Record:
-        """Save a new revision, whatever exists. Raises StateError, also for a record of a newer sloth.
+        """Save `record` as a new revision, whatever is stored now. Raises StateError, also if a newer sloth wrote the state.
 
         The keys of backups and of waiting copies of volumes are copied to `record`, and so is a newer SSH key.
         """
@@ -250,7 +253,7 @@ class RecordStore(ABC):
         return saved
 
     def _there(self) -> int:
-        """Number of the current revision, readable or not; an unreadable one counts as the successor of the older ones."""
+        """Return the number of the current revision. An unreadable revision counts as the successor of the older ones."""
         blob = self._read_record()
         lost = max(self._older(), default=-1) + 1
         if blob is None:
@@ -265,7 +268,7 @@ class RecordStore(ABC):
         return max(revision, lost)
 
     def _with_present_keys(self, record: Record) -> Record:
-        """Add the keys in the newest readable revision, without which stored data or the way into machines is lost."""
+        """Add the keys of the newest readable revision to `record`. Without them, backups or access to machines are lost."""
         blobs = (self._read(), *(self._read_older(revision) for revision in sorted(self._older(), reverse=True)))
         known = (self._vault.peek(blob) for blob in blobs if blob is not None)
         present = next(filter(None, known), None)
@@ -292,7 +295,7 @@ class RecordStore(ABC):
 
 
 def _keep_schema(record: Record, stored: Record | None) -> Record:
-    """Keep the stored schema if it is higher, so that a rollback or an import does not let older releases back in."""
+    """Keep the stored schema if it is higher, so that a rollback or import does not let older releases use the state again."""
     return replace(record, schema=max(record.schema, stored.schema)) if stored else record
 
 

@@ -1,4 +1,4 @@
-"""Connections kept on a disk, each sealed: whoever reads the folder learns the names of clusters and nothing else.
+"""Stores cluster connections as encrypted files. Reading the directory reveals only the names of the clusters.
 
 How they are sealed and how files are written is given from outside: `sloth.state.connections` has what sloth itself uses.
 """
@@ -31,13 +31,13 @@ Write = Callable[[Path, bytes], None]
 
 
 class Vault:
-    """The folder. `write` makes the files: sloth's own are made by `sloth.files.durable.replace_file`."""
+    """A directory of encrypted connections. `write` creates the files; sloth passes `sloth.files.durable.replace_file`."""
 
     def __init__(self, folder: Path, seal: Seal, unseal: Unseal, write: Write) -> None:
         self._folder, self._seal, self._unseal, self._write = folder, seal, unseal, write
 
     def put(self, name: str, connection: Connection) -> None:
-        """Keep it under this name, in place of what was; a route is of this process and not kept.
+        """Store `connection` under `name`, replacing any earlier one. Its route belongs to this process and is not stored.
 
         Raises UsageError, StateError.
         """
@@ -57,7 +57,10 @@ class Vault:
             ) from error
 
     def get(self, name: str) -> Connection:
-        """Raises UsageError (there is none of this name), StateError (it is not as it was sealed, or with another key)."""
+        """Return the connection `name`.
+
+        Raises UsageError if it is unknown, or StateError if it was altered or has another key.
+        """
         path = self._path(name)
         try:
             blob = path.read_bytes()
@@ -93,7 +96,7 @@ class Vault:
             ) from None
 
     def names(self) -> list[str]:
-        """What is kept. Raises StateError where nobody can tell."""
+        """Return the sorted names of the stored connections. Raises StateError if the directory cannot be read."""
         try:
             found = self._folder.iterdir() if folder_exists(self._folder) else ()
             return sorted(path.stem for path in found if path.suffix == ".sealed" and not path.name.startswith("."))
@@ -107,7 +110,7 @@ class Vault:
             ) from error
 
     def remove(self, name: str) -> None:
-        """Forget it; nothing happens if there is none. Raises UsageError, StateError."""
+        """Delete the connection `name`, if it exists. Raises UsageError or StateError."""
         try:
             self._path(name).unlink(missing_ok=True)
         except OSError as error:

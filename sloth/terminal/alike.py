@@ -20,7 +20,7 @@ Row = dict[str, Any]
 
 
 def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T]]:
-    """Group items of which more than MANY have the same key, at the place of the first. Each other item stands alone."""
+    """Group the items if more than MANY share a key, at the position of the first. Every other item forms its own group."""
     keys = [key(item) for item in items]
     counts = Counter(keys)
     groups: dict[Hashable, list[T]] = {}

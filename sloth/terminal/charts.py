@@ -11,7 +11,7 @@ _ROWS, _COLUMNS = 6, 56
 
 @dataclass(frozen=True)
 class Signs:
-    """`levels` fill a cell from nothing to all."""
+    """The characters with which a chart is drawn. `levels` range from an empty cell to a full cell."""
 
     levels: str
     expected: str
@@ -23,19 +23,21 @@ BLOCKS, ASCII = Signs(" ▁▂▃▄▅▆▇█", "░", "╌", "│"), Signs("
 
 
 def choose_signs(encoding: str | None) -> Signs:
-    """Those that a stream with this encoding can show."""
+    """Return the chart characters that a stream with this encoding can show."""
     return BLOCKS if (encoding or "").lower().replace("-", "") == "utf8" else ASCII
 
 
 def draw_bar(share: float, signs: Signs, width: int = 24) -> str:
-    """`share` from 0 to 1."""
+    """Draw a horizontal bar that fills the fraction `share`, from 0 to 1, of `width`."""
     return signs.levels[-1] * round(width * share)
 
 
 def draw_columns(
     points: Sequence[tuple[float, float]], limit: float, expected: tuple[float, float] | None, signs: Signs
 ) -> tuple[list[str], float, float]:
-    """The rows, top first, and the values at the top and the bottom. `expected` is a later point that a line leads to.
+    """Draw a column chart. Return its rows, top first, and the values at the top and bottom.
+
+    `expected` is a later point to which the chart is extrapolated.
 
     A column shows the peak of its time, or else the last value. The limit is a line.
     """
@@ -63,5 +65,5 @@ def draw_columns(
 
 
 def draw_axis(left: str, right: str) -> str:
-    """The words below both ends of the columns."""
+    """Return the line that labels the left and right end of a column chart."""
     return f" {left}{right:>{_COLUMNS - len(left)}}"

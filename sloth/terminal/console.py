@@ -17,7 +17,7 @@ from sloth.terminal.display import DISPLAY
 
 
 class _SafeConsole(Console):
-    """Shows control characters in texts of nodes, clusters and clouds as signs. Rich's own codes pass."""
+    """A console that shows control characters from nodes, clusters and clouds as visible symbols. Rich's own codes pass."""
 
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
         for segment in super().render(renderable, options):

@@ -1,4 +1,4 @@
-"""The one writer of progress in this process: lines that stay, and below them pictures that vanish."""
+"""The only writer of progress in this process. It prints permanent lines, with transient live views below them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ ACTIVITY = "activity"  # owner of the line about work outside any phase; it last
 
 
 class Display:
-    """Serves all threads and runs: rich moves up by the height of its last picture, so two writers would erase results."""
+    """The terminal display that all threads and runs share.
+
+    Rich moves up by the height of its last frame, so two writers would erase results.
+    """
 
     def __init__(self) -> None:
         self._lock = RLock()
@@ -34,7 +37,7 @@ class Display:
         self._echo = Echo()
 
     def begin(self) -> None:
-        """Until `end`, put the terminal in order before a signal suspends or ends the process."""
+        """Install signal handlers, active until `end`, that restore the terminal before the process is suspended or ended."""
         for number in _LEAVING:
             if current_thread() is main_thread() and signal.getsignal(number) is signal.SIG_DFL:
                 signal.signal(number, self._leave)
@@ -61,7 +64,7 @@ class Display:
             signal.signal(number, self._leave)
 
     def print(self, write: Callable[[], object]) -> None:
-        """Write lines that stay: at once, or after the pause. It never waits for an answer."""
+        """Write permanent lines, at once or after the current pause. Never blocks while a prompt waits for an answer."""
         with self._lock:
             if self._pauses:
                 self._waiting.append(write)
@@ -69,7 +72,7 @@ class Display:
                 write()
 
     def show(self, owner: object, console: Console, render: Callable[[], RenderableType]) -> None:
-        """Keep drawing a picture until `hide`."""
+        """Keep drawing the live view from `render` until `hide` is called for `owner`."""
         with self._lock:
             if owner not in self._pictures:
                 self._pictures.pop(ACTIVITY, None)
@@ -91,7 +94,7 @@ class Display:
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """Erase the pictures and hold back all lines. Pauses of several threads may overlap."""
+        """Erase the live views and hold back all lines during the block. Pauses of several threads may overlap."""
         self.settle()
         pause = object()
         try:  # Ctrl-C may come while the pictures are erased
@@ -107,13 +110,13 @@ class Display:
                 self._start()
 
     def print_waiting(self) -> None:
-        """Write the lines that are held back. Another thread's pause, as for a silent host, can outlast the command."""
+        """Write the held-back lines. Another thread's pause, such as for an unreachable host, can outlast the command."""
         with self._lock:
             while self._waiting:
                 self._waiting.pop(0)()
 
     def end(self) -> None:
-        """Erase all pictures, also those of a run that was never closed, and write all lines."""
+        """Erase all live views, including those of a run that was never closed, and write all held-back lines."""
         with self._lock:
             self._pictures.clear()
             self._stop()

@@ -20,7 +20,10 @@ def is_background_job(terminal: IO[str]) -> bool:
 
 
 class Echo:
-    """Changes only this one mode, and only if it was on, so that several programs can share the terminal."""
+    """Switches the terminal's echo off and back on.
+
+    Changes only that mode, and only if it was on, so that programs can share the terminal.
+    """
 
     def __init__(self) -> None:
         self._muted: IO[str] | None = None

@@ -1,4 +1,4 @@
-"""Prints an error: summary, evidence and place, then the next command on its own line, ready to copy."""
+"""Prints an error: its summary, details and location, then the next command on its own line, ready to copy."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def render(error: SlothError | ManyErrors, console: Console, *, log_path: str = 
 
 
 def _is_stopped_by_person(errors: Iterable[SlothError], console: Console) -> bool:
-    """Return whether there is nothing to explain or to look up."""
+    """Return whether the user at the terminal interrupted or declined the command, so that nothing needs explaining."""
     return console.is_terminal and all(error.code in ("run/interrupted", "usage/not-confirmed") for error in errors)
 
 

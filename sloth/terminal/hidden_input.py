@@ -11,7 +11,7 @@ _ERASE = (b"\x7f", b"\x08")
 
 
 def read_hidden(question: str, terminal: int) -> str:
-    """Ask on the terminal that `terminal` reads from; "" after Ctrl-D or Ctrl-C.
+    """Read a line without echo from the file descriptor `terminal`. Return "" after Ctrl-D or Ctrl-C.
 
     `getpass` will not do: Ctrl-C reaches only the main thread, and would leave this one waiting with the echo off.
     """

@@ -17,7 +17,7 @@ _LARGE = 500_000  # characters, from which loading msgspec pays
 
 
 def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error: SlothError | ManyErrors | None = None) -> str:
-    """One JSON document. Everything but `data` is masked, because data may be a requested secret."""
+    """Return a command's result as a JSON document. Everything but `data` is masked, because `data` may be a requested secret."""
     document = {
         "apiVersion": API_VERSION,
         "kind": kind,
@@ -30,7 +30,7 @@ def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error
 
 
 def _describe_error(error: SlothError) -> dict[str, object]:
-    """Return its JSON form. Any evidence may be a program's output, except that of a question or of a problem in the spec."""
+    """Return an error's JSON form. The detail counts as program output, except for a confirmation prompt or a spec problem."""
     if not has_guessable_secret() or error.code in CONSENT_CODES or error.code.startswith("config/"):
         return error.as_dict()
     from sloth.model.program_output import quote_output
@@ -39,7 +39,10 @@ def _describe_error(error: SlothError) -> dict[str, object]:
 
 
 def _write_indented(document: Mapping[str, Any]) -> str:
-    """With `indent`, `json` does without its C encoder and is several times slower."""
+    """Serialize to indented JSON.
+
+    Large documents use msgspec, because `json` skips its C encoder when indenting and is much slower.
+    """
     compact = json.dumps(document, ensure_ascii=False, default=_plain)
     if len(compact) > _LARGE:
         import msgspec

@@ -13,7 +13,7 @@ from sloth.terminal.uploads import Uploads, is_transfer, is_upload
 
 @dataclass
 class Work:
-    """One node's scripts in one phase."""
+    """The progress of one node's scripts in one phase."""
 
     began: float
     pending: list[str] = field(default_factory=list)
@@ -33,7 +33,7 @@ class Work:
 
     @property
     def title(self) -> str:
-        """Title of the current step, else of the last one. Of a batch the first and the last: its results come together."""
+        """The title of the current step, or else the last. For a batch, whose results arrive together, its first and last."""
         return " … ".join([*self.pending[:1], *self.pending[1:][-1:]]) or self.last
 
     def fold(self, event: Event) -> None:
@@ -61,7 +61,7 @@ class Work:
 
 @dataclass
 class Item:
-    """One machine, artifact or build."""
+    """The progress of one machine, artifact or build."""
 
     name: str
     began: float
@@ -72,7 +72,7 @@ class Item:
 
     @property
     def over(self) -> bool:
-        """Whether it reported its completion."""
+        """Whether the item has reported its completion."""
         return self.total > 0 and self.done >= self.total
 
     def left(self, now: float) -> float:
@@ -85,7 +85,7 @@ class Item:
 
 @dataclass
 class Phase:
-    """One phase."""
+    """The progress of one phase."""
 
     title: str
     began: float
@@ -108,7 +108,7 @@ class Phase:
                 self.unlisted.add(event.node)
 
     def is_repetition(self, event: Event) -> bool:
-        """Whether the event, just counted, only tells of one more node that failed as many before it."""
+        """Return whether the event, already counted, only reports one more node that failed like many before it."""
         return self.causes[self._find_cause(event)] > MANY
 
     def _find_cause(self, event: Event) -> str:
@@ -149,7 +149,7 @@ class Phase:
         item.detail, item.done, item.total, item.at = event.detail, event.done, event.total, event.at
 
     def in_words(self, *, changed: bool) -> str:
-        """Number of nodes, and of changed ones."""
+        """Describe how many nodes the phase has, and how many of them changed."""
         count = len(self.nodes) or len({node for node, _ in self.items if node})
         words = [pluralize(count, "node")] if count else []
         if self.changed:
@@ -199,7 +199,7 @@ class Progress:
 
 
 def duration(seconds: float) -> str:
-    """`0.4 s`, `12.3 s`, `2 min 05 s`, `1 h 02 min`."""
+    """Format a duration, as in `0.4 s`, `12.3 s`, `2 min 05 s` or `1 h 02 min`."""
     if seconds < 60:
         return f"{max(seconds, 0):.1f} s"
     minutes, rest = divmod(round(seconds), 60)

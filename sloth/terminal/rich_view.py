@@ -1,4 +1,4 @@
-"""The live display of a run: progress that vanishes, below the notes and warnings that stay."""
+"""Shows a run's live display: transient progress, below permanent notes and warnings."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ _SLOW_WORK = {"download ": "downloading", "install /": "downloading", "install "
 
 
 def can_redraw(console: Console) -> bool:
-    """Return whether the terminal can show bars and move its cursor. Others get the lines of a pipe."""
+    """Return whether the terminal can show bars and move its cursor. Other terminals get plain lines, like a pipe."""
     return not console.is_dumb_terminal and console.encoding.lower().startswith("utf")
 
 
 class RichView:
-    """A listener for a terminal. Without `told` it is verbose: it names steps, and leaves a line for each phase and note."""
+    """Shows events on a terminal. Without the filter `told`, it is verbose: it names steps and prints each phase and note."""
 
     def __init__(self, console: Console, told: Told | None = None, *, clock: Callable[[], float] = time.time) -> None:
         self._console = console
@@ -173,7 +173,7 @@ class RichView:
 
 
 def _list_items(phase: Phase) -> list[Item]:
-    """Return what gets a row below the nodes, the sum of their uploads first."""
+    """Return the items that get a row below the nodes, starting with the total of the nodes' uploads."""
     uploads = phase.uploads
     items = []
     if uploads.running and len(uploads.nodes) > 1:

@@ -1,4 +1,4 @@
-"""Prints sentences: a terminal gets them broken between words, and a pipe gets them whole."""
+"""Prints prose. On a terminal, lines are wrapped between words; in a pipe, lines stay whole."""
 
 from __future__ import annotations
 

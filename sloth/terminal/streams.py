@@ -46,7 +46,7 @@ class _NodeLine(NamedTuple):
 
 
 class PlainView:
-    """A line when a phase starts and ends, and one per node that changed, failed or took long.
+    """Prints a line when a phase starts and ends, and a line for each node that changed, failed or took long.
 
     A node may run several scripts in a phase, so its line comes when the phase ends. Failures and warnings come at once.
     No carriage returns, no colours. Phases without work print nothing.
@@ -139,7 +139,7 @@ class PlainView:
             self._item(event)
 
     def _show_uploads(self, uploads: Uploads, now: float) -> None:
-        """Print the sum of all nodes at a calm interval, and its end if it had a line."""
+        """Print the total upload progress of all nodes at intervals. Print the end only if progress was printed before."""
         if uploads.running:
             is_due = now >= max(uploads.began + _UPLOAD_DELAY, self._upload_line_at + _UPLOAD_EVERY)
         else:
@@ -150,7 +150,7 @@ class PlainView:
             self._line(f"  upload to {target} {100 * uploads.done // uploads.total:.0f}% {uploads.describe()}")
 
     def _list_nodes(self, phase: Phase) -> None:
-        """Print one line for each node, or for many that are alike."""
+        """Print one line for each node, or one combined line for many similar nodes."""
         lines = list(self._describe_nodes(phase))
         for group in group_alike(lines, lambda line: line.node if self._debug else line.likeness):
             slowest = max(group, key=lambda line: line.seconds)
@@ -235,7 +235,7 @@ class JsonLines:
         DISPLAY.print(partial(print, json.dumps(fields) + "\n", end="", file=self._stream, flush=True))
 
     def close(self) -> None:
-        """Nothing to end."""
+        """Do nothing, because this view has nothing to close."""
 
 
 class LogFile(BatchListener):

@@ -47,13 +47,13 @@ def is_for_terminal(options: Options) -> bool:
 
 
 def show_not_created(cluster: str, options: Options) -> None:
-    """Print what stands in place of a table before the first `up`."""
+    """Print the notice that replaces a table before the first `up`."""
     stdout(options).print(f"{cluster}: not created yet")
     stdout(options).print(Text(f"next: {for_shell(with_options('sloth up', options))}", style="yellow"), soft_wrap=True)
 
 
 def show_nodes(data: dict[str, Any], console: Console) -> None:
-    """Same on this console. On a narrow terminal, columns without problems are omitted."""
+    """Print the table of nodes on `console`. On a narrow terminal, columns without problems are omitted."""
     rows = data["nodes"]
     if not rows:
         console.print(f"{data['cluster']}: no nodes")

@@ -11,5 +11,5 @@ age = format_age
 
 
 def format_time(seconds: int) -> str:
-    """A time of day in UTC, or `never`."""
+    """Format Unix seconds as a date and time in UTC, or return `never` for 0."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds)) if seconds else "never"

@@ -1,4 +1,4 @@
-"""What a command has told its user so far, over all its runs. With it, views say each thing once."""
+"""Tracks what a command has already shown to the user across all its runs, so that views print each message only once."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ WARNING = "warning: "
 
 @dataclass
 class Told:
-    """The memory of one command."""
+    """The phases and warnings that one command has shown, and the warnings that it has postponed."""
 
     phases: set[str] = field(default_factory=set)
     warnings: set[str] = field(default_factory=set)
@@ -19,7 +19,7 @@ class Told:
     has_ending: bool = False  # whether somebody will release what is postponed
 
     def postpone(self, event: Event) -> bool:
-        """Keep a warning back if the command's ending is likely to tell the same. Returns whether it did."""
+        """Hold back a warning that the command's final output will probably repeat. Return whether it was held back."""
         if not (self.has_ending and isinstance(event.title, NodeTrouble)):
             return False
         self.postponed.setdefault(event.title, event)
@@ -31,7 +31,7 @@ class Told:
         return list(events.values())
 
     def release_overdue(self, due: float) -> list[Event]:
-        """Release the postponed warnings if one is from before `due`: a server has no ending."""
+        """Release the postponed warnings if the oldest is from before `due`, because a server never prints a final output."""
         is_overdue = any(event.at <= due for event in list(self.postponed.values())[:1])
         return self.release() if is_overdue else []
 

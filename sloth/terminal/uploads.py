@@ -1,4 +1,4 @@
-"""Uploads to nodes as views need them: summed over the nodes, and visible in runs that otherwise show nothing."""
+"""Sums the progress of uploads to nodes, and shows uploads even in quiet runs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ def is_transfer(event: Event) -> bool:
 
 
 class Uploads:
-    """The uploads that overlap in time. One that begins after all others have ended starts a new sum."""
+    """The total progress of uploads that overlap in time.
+
+    An upload that starts after all others have ended starts a new total.
+    """
 
     def __init__(self) -> None:
         self.running: dict[str, Event] = {}  # the latest event of each node

@@ -46,7 +46,7 @@ def check_cloud(plugin: Cloud) -> list[str]:
 
 
 def _check_parts(plugin: Cloud, folder: Path) -> list[str]:
-    """Every part must be a function of its module, or a method of the plugin's class."""
+    """Check that each function in CLOUD_PARTS exists in its module, or as a method of the plugin's class."""
     complaints = []
     for module, functions in CLOUD_PARTS.items():
         file = folder / f"{module}.py"

@@ -57,7 +57,7 @@ _ASSIGNMENT = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=")
 
 
 def reads_only(text: str) -> bool:
-    """Whether a shell text begins with a reading verb, after comments, brackets and assignments."""
+    """Return whether shell text begins with a read-only command, ignoring comments, brackets and assignments."""
     for line in text.splitlines():
         words = _words(line)
         if words:
@@ -79,7 +79,7 @@ def _words(line: str) -> list[str]:
 
 
 def check_steps(steps: Iterable[Step], where: str = "") -> list[str]:
-    """Steps need titles, questions must begin with a reading verb, and commands must not contain secrets."""
+    """Check that each step has a title, each `Ask` begins with a read-only command, and no command contains a secret."""
     complaints = []
     for step in steps:
         name = f"{where}: step “{step.title}”"
@@ -147,7 +147,7 @@ def _check_abilities(plugin: Distribution) -> list[str]:
 
 
 def script_steps(plugin: Distribution, cluster: Cluster) -> dict[str, list[Step]]:
-    """Rehearse every script of a distribution on that cluster: method name -> steps."""
+    """Run every script of a distribution as a dry run on `cluster`, and return the steps by method name."""
     server, worker = cluster.control_plane[0], cluster.workers[0]
     info = JoinInfo(token=Secret("abcdef.0123456789abcdef"), ca_hash=f"sha256:{'0' * 64}", certificate_key=Secret("0" * 64))
     scripts: dict[str, Script[Any]] = {

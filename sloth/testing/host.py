@@ -1,4 +1,4 @@
-"""A host in memory with files, file steps, and commands with registered handlers.
+"""An in-memory host for tests, which holds files, runs file steps and passes commands to registered handlers.
 
 With a directory its state survives the process, so that a run can be killed and resumed.
 """
@@ -43,7 +43,7 @@ def command(step: Step) -> str:
 
 @dataclass
 class FakeHost:
-    """One host. `ran` lists (title, command) of everything executed, across processes."""
+    """An in-memory host. `ran` lists the (title, command) of everything that was executed, across processes."""
 
     name: str
     directory: Path | None = None
@@ -65,7 +65,10 @@ class FakeHost:
             self.ran = [(title, run) for title, run in saved["ran"]]
 
     def on(self, pattern: str, handler: Handler) -> FakeHost:
-        """Register a handler for commands that match the whole pattern. It returns output, an exit status, a Result, or None."""
+        """Register a handler for commands that fully match `pattern`.
+
+        A handler returns output, an exit status, a Result or None.
+        """
         self.handlers.append((re.compile(pattern, re.DOTALL), handler))
         return self
 
@@ -93,7 +96,7 @@ class FakeHost:
         return results
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because the host holds no open resources."""
 
     def _step(self, step: Step) -> Result:
         match step:

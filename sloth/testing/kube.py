@@ -1,4 +1,4 @@
-"""A Kubernetes API server for tests, in this process: real HTTP on the loopback, no admission, no controllers.
+"""An in-process fake Kubernetes API server for tests. It serves real HTTP on loopback, without admission or controllers.
 
 It holds to what `tests/kube` proves of a real kube-apiserver: versions, paging, watches with bookmarks and 410, patches, apply
 with field owners, dry runs. Beyond that it gives faults that a real server does not give on demand.
@@ -32,7 +32,7 @@ TOKEN = "fake-token-0123456789"  # noqa: S105  of a server that lives in a test
 
 @dataclass(slots=True)
 class Fault:
-    """What happens to the next request that `when` accepts, instead of or on top of an answer.
+    """A fault to inject into the next request that `when` accepts. The fault replaces or alters the response.
 
     `status` answers so (with `headers`); `cut` sends only that many bytes of the body and closes the connection.
     """
@@ -49,7 +49,7 @@ class _Server(ThreadingHTTPServer):
 
 
 class FakeKube:
-    """The server. Use it as a context manager; `connection` leads to it, `requests` is every request so far.
+    """The fake API server, used as a context manager. `connection` reaches the server, and `requests` lists all requests so far.
 
     `execute`: exec runs programs of this machine and port-forward connects to its loopback, for whoever knows the token, which is
     a random one then. `protocols`: what it speaks on streams.
@@ -78,21 +78,21 @@ class FakeKube:
 
     @property
     def url(self) -> str:
-        """Where it listens."""
+        """The URL at which the server listens."""
         return f"http://127.0.0.1:{self._http.server_address[1]}"
 
     @property
     def connection(self) -> Connection:
-        """As the user that it knows."""
+        """A connection to the server, authenticated as the server's known user."""
         return Connection(server=self.url, token=Secret(next(iter(self.tokens))), name="fake")
 
     @property
     def has_streams(self) -> bool:
-        """Whether it serves exec, attach and port-forward."""
+        """Whether the server supports exec, attach and port-forward."""
         return self.execute
 
     def serve_stream(self, sock: socket.socket, pod: bytes, target: str, protocol: str, cut: int) -> None:
-        """One stream into a pod, after its upgrade."""
+        """Serve one stream to a pod, after the connection has been upgraded."""
         from sloth.testing import kube_streams
 
         kube_streams.serve(sock, target, protocol, cut)
@@ -105,7 +105,7 @@ class FakeKube:
         self._stop()
 
     def restart(self, meanwhile: Callable[[], None] = lambda: None) -> None:
-        """Go away with every connection, have `meanwhile` done, and be there again at the same port with the same objects."""
+        """Stop the server, close all connections, call `meanwhile`, and start again with the same port and objects."""
         port = self._http.server_address[1]
         self._stop()
         for each in list(self.connections):
@@ -123,13 +123,13 @@ class FakeKube:
         self._http.server_close()
 
     def fault_for(self, method: str, target: str) -> Fault | None:
-        """The first fault, if it is for this request; it is used up."""
+        """Remove and return the first queued fault, if that fault matches this request."""
         if self.faults and self.faults[0].when(method, target):
             return self.faults.popleft()
         return None
 
     def answer(self, method: str, target: str, headers: dict[str, str], body: bytes) -> Reply:
-        """One request."""
+        """Record one request and return the response."""
         self.requests.append((method, target))
         self.headers.append(headers)
         user = self.tokens.get(headers.get("authorization", "").removeprefix("Bearer "))
@@ -141,25 +141,28 @@ class FakeKube:
 
 
 class _Handler(BaseHTTPRequestHandler):
-    """One connection. Made for each server with `of` as an attribute of a subclass, since http.server makes the objects."""
+    """Handles one connection.
+
+    Each server defines a subclass with the attribute `of`, because http.server creates the handlers.
+    """
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     of: FakeKube
 
     def setup(self) -> None:
-        """Known while it is open."""
+        """Add the connection to the server's set of open connections."""
         super().setup()
         self.of.connections.add(self.connection)
 
     def finish(self) -> None:
-        """Known no more."""
+        """Remove the connection from the server's set of open connections."""
         self.of.connections.discard(self.connection)
         with suppress(OSError):
             super().finish()
 
     def handle(self) -> None:
-        """HTTP/2 where both have chosen it (a subclass of the server that speaks TLS offers it), else HTTP/1.1."""
+        """Serve HTTP/2 if both sides negotiated it, and HTTP/1.1 otherwise. A server subclass with TLS offers HTTP/2."""
         chosen = getattr(self.connection, "selected_alpn_protocol", str)()
         if chosen != "h2":
             super().handle()
@@ -198,7 +201,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.close_connection = True
 
     def _upgrade(self, headers: dict[str, str], cut: int) -> None:
-        """A stream into a pod that there is, for a user whom the server knows."""
+        """Upgrade the connection to a pod stream, if the pod exists and the server knows the user."""
         from sloth.testing import kube_streams
 
         self.close_connection = True
@@ -244,4 +247,4 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(b"0\r\n\r\n")
 
     def log_message(self, format: str, *args: Any) -> None:
-        """Say nothing."""
+        """Suppress the request log."""

@@ -1,4 +1,4 @@
-"""Which kinds the fake API server has, in the forms that clients ask for (kubernetes.io, "Kubernetes API Concepts")."""
+"""Builds the discovery documents that list the fake API server's kinds (kubernetes.io, "Kubernetes API Concepts")."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _Versions = dict[str, dict[str, list[Resource]]]
 
 
 def _grouped(resources: Iterable[Resource], *, core: bool) -> _Versions:
-    """By group and version."""
+    """Group the core or the non-core resources by API group and version."""
     found: _Versions = {}
     for each in resources:
         if core == (not each.group):
@@ -28,7 +28,7 @@ def _grouped(resources: Iterable[Resource], *, core: bool) -> _Versions:
 
 
 def aggregated(resources: Iterable[Resource], *, core: bool) -> dict[str, Any]:
-    """All of `/api`, or of `/apis`, in one document."""
+    """Return the aggregated discovery document, which describes all of `/api` or all of `/apis`."""
     items = [
         {"metadata": {"name": group}, "versions": [_version(version, found) for version, found in versions.items()]}
         for group, versions in _grouped(resources, core=core).items()
@@ -61,7 +61,7 @@ def _kind(group: str, version: str, kind: str) -> dict[str, str]:
 
 
 def names(resources: Iterable[Resource], *, core: bool) -> dict[str, Any]:
-    """The versions of `/api`, or the groups of `/apis`, for clients that ask for one after the other."""
+    """Return the versions of `/api` or the groups of `/apis`, for clients that request each group separately."""
     if core:
         return {"kind": "APIVersions", "versions": ["v1"]}
     groups = []
@@ -72,7 +72,7 @@ def names(resources: Iterable[Resource], *, core: bool) -> dict[str, Any]:
 
 
 def one(resources: Iterable[Resource], path: str) -> dict[str, Any] | None:
-    """The kinds of `/api/v1` or `/apis/apps/v1`; nothing if the path is another one."""
+    """Return the resource list for a path such as `/api/v1` or `/apis/apps/v1`, or None for any other path."""
     prefix, _, place = path.strip("/").partition("/")
     found = [each for each in resources if each.api_version == place and prefix == ("apis" if each.group else "api")]
     if not found:

@@ -1,4 +1,4 @@
-"""HTTP/2 for the fake API server: one connection, a thread for each stream, flow control by the server's side of h2."""
+"""Serves HTTP/2 for the fake API server, with one thread per stream of a connection. The h2 library does the flow control."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ STREAMS = 100  # at once, as a kube-apiserver allows
 
 
 class Conversation:
-    """One connection that has chosen `h2`. `serve` returns when it has ended; `leave` says that no more streams are taken."""
+    """A connection that negotiated `h2`. `serve` returns when the connection ends.
+
+    After a GOAWAY, no new streams are accepted.
+    """
 
     def __init__(self, sock: socket.socket, answer: Answering) -> None:
         self._sock, self._answer = sock, answer
@@ -57,7 +60,7 @@ class Conversation:
                 self._turn.notify_all()
 
     def leave(self) -> None:
-        """What a server does before it goes away: GOAWAY that names the last stream begun, which goes on."""
+        """Send GOAWAY, as a server does before it shuts down. The frame names the last started stream, which continues."""
         with self._turn, suppress(OSError):
             self._last = self._h2.highest_inbound_stream_id
             frame = b"\x00\x00\x08\x07\x00\x00\x00\x00\x00" + self._last.to_bytes(4, "big") + b"\x00\x00\x00\x00"
@@ -107,7 +110,7 @@ class Conversation:
             self._flush()
 
     def _send(self, number: int, data: bytes) -> int:
-        """As much as the client has room for; waits until there is some. Raises KeyError where the client wants no more."""
+        """Wait for room in the client's window, and send as much as fits. Raises KeyError if the client wants no more data."""
         with self._turn:
             self._turn.wait_for(lambda: self._over or number not in self._asked or self._h2.local_flow_control_window(number) > 0)
             if self._over or number not in self._asked:
@@ -118,7 +121,10 @@ class Conversation:
             return size
 
     def _receive(self) -> bytes:
-        """Whatever comes. The socket is never read and written at once: an object of OpenSSL is for one thread at a time."""
+        """Wait for data and return it.
+
+        The socket is never read and written at once, because OpenSSL objects are not thread-safe.
+        """
         while True:
             with self._turn, suppress(ssl.SSLWantReadError, BlockingIOError):
                 return self._sock.recv(65_536)

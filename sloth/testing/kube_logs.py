@@ -1,4 +1,4 @@
-"""Logs of the fake API server's pods: what a test says that they wrote, followed while more is written.
+"""Stores and serves the pod logs of the fake API server. A test writes the lines, and clients can follow the log.
 
 What it answers is what the API server and kubelet answer (kubernetes.io, API reference, PodLogOptions).
 """
@@ -28,7 +28,7 @@ def write(
     previous: bool = False,
     at: datetime | None = None,
 ) -> None:
-    """The container writes these lines, now or `at` that time; `previous`: in its run before this one."""
+    """Append lines to a container's log, timestamped now or with `at`. With `previous`, write to the previous run's log."""
     with state.lock:
         log = state.logs.setdefault((namespace, pod, container, previous), [])
         log += [(at or datetime.now(UTC), text.encode() if isinstance(text, str) else text) for text in texts]
@@ -36,7 +36,7 @@ def write(
 
 
 def log(state: State, pod: dict[str, Any], query: Mapping[str, str], stopping: threading.Event) -> bytes | Iterator[bytes]:
-    """The log that is asked for; with `follow` as it comes. Raises Refused."""
+    """Return the requested log, or with `follow` an iterator that yields new lines as they arrive. Raises Refused."""
     meta = pod["metadata"]
     container, previous = _container(pod, query.get("container", "")), query.get("previous") == "true"
     key = (meta["namespace"], meta["name"], container, previous)
@@ -78,13 +78,13 @@ def _line(at: datetime, text: bytes, query: Mapping[str, str]) -> bytes:
 def _followed(
     state: State, key: Key, uid: str, seen: list[tuple[datetime, bytes]], *, query: Mapping[str, str], stopping: threading.Event
 ) -> Iterator[bytes]:
-    """Until the pod is over or gone."""
+    """Yield log lines until the pod has finished or is deleted."""
     pods = state.resource("", "v1", "pods")
     if first := _wanted(seen, query):
         yield b"".join(first)
 
     def unseen() -> list[tuple[datetime, bytes]]:
-        """Not by count: the start of a log may have been cut."""
+        """Return the lines after the last line seen. Counting would fail, because a log's start may have been cut off."""
         return list(takewhile(lambda line: not seen or line is not seen[-1], reversed(state.logs.get(key, []))))[::-1]
 
     def over() -> bool:

@@ -1,4 +1,4 @@
-"""Who owns which field: `metadata.managedFields`, kept as a server keeps it, and server-side apply by it.
+"""Tracks field ownership in `metadata.managedFields` like an API server, and implements server-side apply with it.
 
 A field is a path of steps as `managedFields` write them (FieldsV1 of kubernetes-sigs/structured-merge-diff): `f:` a field, `k:`
 an item of a list by its keys, `v:` a value of a set. What an update or an apply does to the owners follows merge/update.go there;
@@ -24,14 +24,14 @@ _ITEM = object()  # the value of an item as such: what is in it has paths of its
 
 @dataclass(frozen=True, slots=True, order=True)
 class Manager:
-    """Who set fields, and how: applies and updates of one name are two managers."""
+    """A field manager and its operation. Applies and updates under the same name count as two managers."""
 
     operation: str
     name: str
     subresource: str = ""
 
     def said(self, entry: Owned) -> str:
-        """As conflicts name it."""
+        """Return the manager's name as it appears in conflict messages."""
         part = f' with subresource "{self.subresource}"' if self.subresource else ""
         how = f" using {entry.version}" if self.operation == "Update" else ""
         return f'"{self.name}"{part}{how}'
@@ -39,7 +39,7 @@ class Manager:
 
 @dataclass(slots=True)
 class Owned:
-    """The fields of one manager, in which version of the API, and since when."""
+    """The fields that one manager owns, with the API version and the time of the last change."""
 
     version: str
     time: str
@@ -50,7 +50,7 @@ Owners: TypeAlias = dict[Manager, Owned]
 
 
 def leaves(value: Any, shape: Shape, at: Path = ()) -> dict[Path, Any]:
-    """Every field that can have an owner, with its value."""
+    """Return the path and value of every field that can have an owner."""
     found: dict[Path, Any] = {}
     if isinstance(value, dict) and value and not shape.whole:
         for name, inner in value.items():
@@ -67,14 +67,14 @@ def leaves(value: Any, shape: Shape, at: Path = ()) -> dict[Path, Any]:
 
 
 def owned(item: Mapping[str, Any], shape: Shape) -> dict[Path, Any]:
-    """The fields of an object that a manager owns who sent it."""
+    """Return the fields that a manager owns after sending this object."""
     fields = {key: value for key, value in item.items() if key not in ("apiVersion", "kind", "metadata")}
     meta = {key: value for key, value in (item.get("metadata") or {}).items() if key not in _SERVERS}
     return leaves({**fields, "metadata": meta} if meta else fields, shape) if meta or fields else {}
 
 
 def decoded(entries: Iterable[Mapping[str, Any]]) -> Owners:
-    """`managedFields` as they are kept here. Raises Refused (422) where they are none."""
+    """Parse `managedFields` entries into `Owners`. Raises Refused (422) if an entry is invalid."""
     found: Owners = {}
     for each in entries:
         try:
@@ -96,7 +96,7 @@ def _paths(fields: Mapping[str, Any], at: Path = ()) -> Iterable[Path]:
 
 
 def encoded(owners: Owners) -> list[dict[str, Any]]:
-    """`managedFields`: applies first, then by time."""
+    """Convert the owners to `managedFields` entries, with applies first and then sorted by time."""
     found = []
     for who, entry in sorted(owners.items(), key=lambda pair: (pair[0].operation, pair[1].time, pair[0])):
         if not entry.fields:
@@ -122,7 +122,7 @@ def encoded(owners: Owners) -> list[dict[str, Any]]:
 
 
 def _mark(fields: dict[str, Any], at: Path, members: set[Path]) -> None:
-    """A thing that is owned itself, beside what is in it, has a dot."""
+    """Add the key `.` to each field that has children and is also owned itself."""
     for step, inner in fields.items():
         _mark(inner, (*at, step), members)
         if inner and (*at, step) in members:
@@ -132,7 +132,7 @@ def _mark(fields: dict[str, Any], at: Path, members: set[Path]) -> None:
 def updated(
     owners: Owners, before: Mapping[str, Any] | None, item: Mapping[str, Any], shape: Shape, who: Manager, *, now: str
 ) -> None:
-    """After an update: what it changed is its manager's alone, what is gone is nobody's."""
+    """Adjust `owners` after an update. Changed fields belong to `who` alone, and removed fields belong to nobody."""
     old, new = owned(before or {}, shape), owned(item, shape)
     touched = {path for path, value in new.items() if path not in old or old[path] != value}
     for entry in owners.values():
@@ -146,7 +146,7 @@ def updated(
 def applied(
     live: dict[str, Any] | None, wanted: dict[str, Any], owners: Owners, shape: Shape, who: Manager, *, now: str, force: bool
 ) -> dict[str, Any]:
-    """The object after an apply; `owners` is changed to what is so afterwards.
+    """Return the object that results from a server-side apply, and update `owners` to match.
 
     Raises Refused: 409 where others own fields, 500 for items of a list with the same keys.
     """
@@ -183,8 +183,9 @@ def applied(
 def _as_noted(
     live: Mapping[str, Any], conflicts: Iterable[tuple[Manager, Path]], have: Mapping[Path, Any], shape: Shape
 ) -> set[tuple[Manager, Path]]:
-    """The conflicts in fields that are still as kubectl's client-side apply noted them: kubectl alone may change those
-    (pkg/util/managedfields/internal/lastappliedmanager.go).
+    """Return the conflicts in fields that still have the value that kubectl's client-side apply recorded.
+
+    Only kubectl may change such fields (pkg/util/managedfields/internal/lastappliedmanager.go).
     """
     note = (live.get("metadata") or {}).get("annotations", {}).get("kubectl.kubernetes.io/last-applied-configuration")
     noted = owned(json.loads(note), shape) if note else {}
@@ -192,7 +193,7 @@ def _as_noted(
 
 
 def _no_twins(value: Any, shape: Shape, at: Path = ()) -> None:
-    """In the words of structured-merge-diff, typed/validate.go."""
+    """Raise Refused if two list items have the same keys. The message follows structured-merge-diff, typed/validate.go."""
     if isinstance(value, dict):
         for name, inner in value.items():
             _no_twins(inner, shape.field(name), (*at, f"f:{name}"))
@@ -207,7 +208,7 @@ def _no_twins(value: Any, shape: Shape, at: Path = ()) -> None:
 
 
 def merged(live: Any, wanted: Any, shape: Shape) -> Any:
-    """What is wanted on top of what is there."""
+    """Return `wanted` merged on top of `live`."""
     if isinstance(live, dict) and isinstance(wanted, dict) and not shape.whole:
         return {
             key: merged(live.get(key), wanted[key], shape.field(key)) if key in wanted else live[key]
@@ -223,7 +224,7 @@ def merged(live: Any, wanted: Any, shape: Shape) -> Any:
 
 
 def _drop(target: Any, path: Path, kept: set[Path], shape: Shape, at: int = 0) -> None:
-    """Take away what this path leads to, and what is empty around it then, unless somebody has a part in it."""
+    """Remove the field at `path` and any parents that become empty, unless a manager still owns a part of them."""
     step, name = path[at], path[at][2:]
     here = path[: at + 1]
     if step.startswith("f:"):
@@ -242,7 +243,7 @@ def _drop(target: Any, path: Path, kept: set[Path], shape: Shape, at: int = 0) -
 
 
 def dotted(path: Path) -> str:
-    """As the server writes it: `.spec.containers[name="app"].image`."""
+    """Format a field path as the API server does, such as `.spec.containers[name="app"].image`."""
     words = []
     for step in path:
         if step.startswith("k:"):

@@ -1,4 +1,4 @@
-"""How a server changes objects: merge patch (RFC 7396), JSON patch (RFC 6902), strategic merge patch."""
+"""Applies patches for the fake API server: merge patch (RFC 7396), JSON patch (RFC 6902) and strategic merge patch."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.kube.strategic_merge import PatchError, strategic_merge
 
 
 class Refused(Exception):
-    """The patch cannot be carried out: HTTP status, reason, message, causes."""
+    """The fake API server rejects a patch or another request. Holds the HTTP status, reason, message and causes."""
 
     def __init__(self, status: int, reason: str, message: str, causes: list[dict[str, str]] | None = None) -> None:
         super().__init__(message)
@@ -20,7 +20,7 @@ class Refused(Exception):
 
 
 def merge_patch(target: Any, patch: Any) -> Any:
-    """RFC 7396."""
+    """Apply a JSON merge patch (RFC 7396)."""
     if not isinstance(patch, dict):
         return copy.deepcopy(patch)
     found = dict(target) if isinstance(target, dict) else {}
@@ -33,7 +33,7 @@ def merge_patch(target: Any, patch: Any) -> Any:
 
 
 def json_patch(target: Any, operations: list[dict[str, Any]]) -> Any:
-    """RFC 6902. Raises Refused."""
+    """Apply a JSON patch (RFC 6902). Raises Refused if the patch cannot be applied."""
     try:
         return apply_json_patch(target, operations)
     except PatchError as error:
@@ -41,7 +41,7 @@ def json_patch(target: Any, operations: list[dict[str, Any]]) -> Any:
 
 
 def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, Any]:
-    """A strategic merge patch. Raises Refused."""
+    """Apply a strategic merge patch. Raises Refused if the patch cannot be applied."""
     try:
         return strategic_merge(target, patch, shape)
     except PatchError as error:
@@ -49,7 +49,7 @@ def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, 
 
 
 def changed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
-    """Whether an object is another one, what the server itself keeps in it aside."""
+    """Return whether the object has changed, ignoring the metadata that the server itself maintains."""
     return _bare(before) != _bare(after)
 
 

@@ -18,7 +18,7 @@ _PARTIAL = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1"}
 
 
 def selected(item: Mapping[str, Any], query: Mapping[str, str]) -> bool:
-    """Whether the selectors of a query take this object."""
+    """Return whether the object matches the label and field selectors of the query."""
     labels = item["metadata"].get("labels") or {}
     return all(_takes(term, labels) for term in _terms(query.get("labelSelector", ""))) and all(
         _has(item, term) for term in _terms(query.get("fieldSelector", ""))
@@ -52,7 +52,7 @@ def _has(item: Mapping[str, Any], term: str) -> bool:
 def table(
     printed: Sequence[Mapping[str, Any]], items: Sequence[Mapping[str, Any]], include: str = "Metadata", *, head: bool = True
 ) -> dict[str, Any]:
-    """The Table form: the name, and a custom kind's `printed` columns or else the time of creation.
+    """Build the Table for `items`, with the name and either a custom kind's `printed` columns or the creation time.
 
     `include`: what of the objects comes with the rows. Source: apiextensions-apiserver, customresource/tableconvertor.
     """

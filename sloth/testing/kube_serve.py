@@ -1,4 +1,4 @@
-"""Requests of the fake API server: paths to objects, answers in the API's forms."""
+"""Handles the requests of the fake API server: resolves paths to objects, and responds in the API's formats."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _decode_protobuf(body: bytes) -> Any:
 
 @dataclass(slots=True)
 class Reply:
-    """One answer; the body is bytes, or pieces as they come."""
+    """An HTTP response. The body is either bytes or an iterator of chunks."""
 
     status: int
     body: bytes | Iterator[bytes]
@@ -44,7 +44,7 @@ class Reply:
 
 @dataclass(frozen=True, slots=True)
 class Asked:
-    """One request, taken apart. Names of headers are in lower case."""
+    """A parsed HTTP request. Header names are in lower case."""
 
     method: str
     path: str
@@ -53,7 +53,7 @@ class Asked:
     body: bytes
 
     def document(self) -> Any:
-        """What the body says, in JSON or protobuf, as kubectl sends built-in kinds. Raises Refused."""
+        """Decode the body from JSON, or from protobuf, which kubectl uses for built-in kinds. Raises Refused."""
         try:
             if self.body.startswith(b"k8s\0"):
                 return _decode_protobuf(self.body)
@@ -63,12 +63,12 @@ class Asked:
 
     @property
     def as_table(self) -> bool:
-        """Whether the Table form is wanted."""
+        """Whether the client requests the Table format."""
         return "as=Table" in self.headers.get("accept", "")
 
     @property
     def included(self) -> str:
-        """What of the objects comes with the rows of a table."""
+        """How much of each object is included in the rows of a table."""
         return self.query.get("includeObject", "Metadata")
 
     @property
@@ -78,7 +78,7 @@ class Asked:
 
     @property
     def dry(self) -> bool:
-        """Whether nothing is to be kept."""
+        """Whether the request is a dry run."""
         return bool(self.query.get("dryRun"))
 
 
@@ -91,7 +91,7 @@ class _Target:
 
 
 def reply(state: State, asked: Asked, user: str | None, stopping: threading.Event) -> Reply:
-    """Answer one request, failures as Status objects."""
+    """Respond to one request. Failures are returned as Status objects."""
     try:
         if user is None:
             raise Refused(401, "Unauthorized", "Unauthorized")
@@ -110,12 +110,12 @@ def _json(value: Any, status: int = 200, **headers: str) -> Reply:
 
 
 def dumps(value: Any) -> bytes:
-    """Compact JSON."""
+    """Encode the value as compact JSON."""
     return json.dumps(value, separators=(",", ":")).encode()
 
 
 def _fixed(state: State, asked: Asked) -> Reply | None:
-    """The paths that are no objects."""
+    """Serve the paths that do not address objects, such as discovery, health and version. Return None for other paths."""
     if asked.path in ("/api", "/apis"):
         return _discovery(state, asked)
     if asked.path.count("/") < 4 and (kinds := kube_discovery.one(state.resources, asked.path)):
@@ -205,7 +205,7 @@ def _patched(live: dict[str, Any], asked: Asked, resource: Resource, shape: Shap
 
 
 def _part(live: dict[str, Any], item: dict[str, Any], sub: str) -> dict[str, Any]:
-    """Of a `status` request only the status counts, of any other everything but it."""
+    """Apply only the status for a request to the `status` subresource, and everything but the status for other requests."""
     if sub == "status":
         return {
             **live,
@@ -238,7 +238,10 @@ def _list(state: State, asked: Asked, target: _Target) -> Reply:
 
 
 def _watch(state: State, asked: Asked, target: _Target, stopping: threading.Event) -> Reply:
-    """From a version on; without one, first all that is there (kubernetes.io, "Kubernetes API Concepts", Semantics for watch)."""
+    """Start a watch from a resource version.
+
+    Without a version, all existing objects are sent first (kubernetes.io, "Kubernetes API Concepts", Semantics for watch).
+    """
     query, kind = asked.query, {"Content-Type": "application/json"}
     streaming = query.get("sendInitialEvents")  # as newer client-go asks for: the end of the list is a bookmark
     whole = streaming == "true" or (query.get("resourceVersion", "0") in ("", "0") and streaming != "false")
@@ -258,7 +261,7 @@ def _mark(resource: Resource, version: int, notes: Mapping[str, str]) -> dict[st
 
 
 def _gone(message: str) -> bytes:
-    """As a real server says it on a watch: within an answer of 200."""
+    """Return the 410 error event of a watch. A real server also sends this event inside a response with status 200."""
     status = {"kind": "Status", "code": 410, "reason": "Expired", "message": message}
     return dumps({"type": "ERROR", "object": status}) + b"\n"
 
@@ -266,7 +269,7 @@ def _gone(message: str) -> bytes:
 def _events(
     state: State, asked: Asked, target: _Target, stopping: threading.Event, start: tuple[int, list[tuple[str, dict[str, Any]]]]
 ) -> Iterator[bytes]:
-    """`start` is a version with the events up to there; then comes whatever happens."""
+    """Yield the events of a watch. `start` holds a version and the events up to that version; later changes follow."""
     head, resource = True, target.resource
     since, new = start
     while not stopping.is_set():
@@ -290,14 +293,14 @@ def _events(
 
 
 def _news(state: State, since: int, stopping: threading.Event) -> tuple[list[Change], int, bool]:
-    """Wait for changes after `since`: them, the version now, and whether `since` is forgotten."""
+    """Wait for changes after `since`. Return the changes, the current version, and whether `since` has expired."""
     with state.lock:
         state.lock.wait_for(lambda: stopping.is_set() or state.version > since or state.floor > since)
         return [change for change in state.history if change.version > since], state.version, state.floor > since
 
 
 def _seen(change: Change, resource: Resource, namespace: str, query: Mapping[str, str]) -> tuple[str, dict[str, Any]] | None:
-    """The change as a watch with these selectors sees it: coming into the selection is ADDED, leaving it DELETED."""
+    """Return the watch event for a change, or None. Entering the selection is ADDED, and leaving the selection is DELETED."""
     if (change.resource.group, change.resource.plural) != (resource.group, resource.plural) or namespace not in (
         "",
         change.namespace,

@@ -1,4 +1,4 @@
-"""The memory of the fake API server: objects, versions, the history that watches replay, and who owns which field."""
+"""The storage of the fake API server: objects, versions, the history that watches replay, and field ownership."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PHASES = {"Pod": "Pending", "Namespace": "Active"}
 
 @dataclass(slots=True)
 class Change:
-    """One line of the history."""
+    """One entry in the history of object changes."""
 
     version: int
     type: str
@@ -33,7 +33,7 @@ class Change:
 
 @dataclass
 class State:
-    """Everything that the server knows. `lock` also tells watches that something happened."""
+    """All data of the fake API server. `lock` also notifies watches of changes."""
 
     resources: list[Resource] = field(default_factory=lambda: list(served()))
     objects: dict[Key, dict[str, Any]] = field(default_factory=dict)
@@ -52,7 +52,7 @@ class State:
             self.create(namespaces, "", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}, "kube-apiserver")
 
     def resource(self, group: str, version: str, plural: str) -> Resource:
-        """Raises Refused (404)."""
+        """Return the resource with this group, version and plural. Raises Refused (404) if the resource is unknown."""
         found = next(
             (each for each in self.resources if (each.group, each.version, each.plural) == (group, version, plural)), None
         )
@@ -61,7 +61,7 @@ class State:
         return found
 
     def shape(self, resource: Resource) -> Shape:
-        """How objects of this kind are merged."""
+        """Return the shape that defines how objects of this kind are merged."""
         key = (resource.api_version, resource.kind)
         return self.shapes.get(key) or builtin(*key)
 
@@ -72,14 +72,14 @@ class State:
         return next((each.get("additionalPrinterColumns", []) for each in versions if each["name"] == resource.version), [])
 
     def get(self, resource: Resource, namespace: str, name: str) -> dict[str, Any]:
-        """Raises Refused (404)."""
+        """Return the stored object. Raises Refused (404) if the object is not found."""
         found = self.objects.get(_key(resource, namespace, name))
         if found is None:
             raise Refused(404, "NotFound", f'{resource.full_name} "{name}" not found')
         return found
 
     def listed(self, resource: Resource, namespace: str) -> list[dict[str, Any]]:
-        """Of one namespace, or of all, by namespace and name."""
+        """List the objects in one namespace, or in all if `namespace` is empty, sorted by namespace and name."""
         return [
             item
             for key, item in sorted(self.objects.items())
@@ -89,7 +89,7 @@ class State:
     def create(
         self, resource: Resource, namespace: str, item: dict[str, Any], manager: str | Owners, *, dry: bool = False
     ) -> dict[str, Any]:
-        """Raises Refused: 409 if it is there, 404 if its namespace is not, 422 without a name."""
+        """Create an object. Raises Refused: 409 if the object exists, 404 if its namespace is missing, 422 without a name."""
         self._check(resource, namespace, item)
         meta = item["metadata"]
         if not meta.get("name") and meta.get("generateName"):
@@ -115,7 +115,7 @@ class State:
         return self._store(resource, namespace, key, None, item, dry=dry)
 
     def _owned(self, resource: Resource, before: dict[str, Any] | None, item: dict[str, Any], who: Manager | Owners) -> None:
-        """Write who owns what. `who` updated it, or these own it now."""
+        """Write the object's `managedFields`. `who` is either the manager that updated the object or the new owners."""
         meta = item["metadata"]
         if isinstance(who, Manager):
             # A client may change the owners themselves; one that knows nothing of them changes nothing (fieldmanager.go there).
@@ -136,7 +136,10 @@ class State:
         dry: bool = False,
         part: str = "",
     ) -> dict[str, Any]:
-        """Put `item` in place. Raises Refused: 404, 409 if it is of another version, 422 if it changes what cannot change."""
+        """Replace the stored object with `item`.
+
+        Raises Refused: 404 if the object is not found, 409 if the version differs, 422 if an immutable field changes.
+        """
         before = self.get(resource, namespace, name)
         self._check(resource, namespace, item)
         meta, old = item["metadata"], before["metadata"]
@@ -161,7 +164,7 @@ class State:
     def apply(
         self, resource: Resource, namespace: str, name: str, item: dict[str, Any], manager: str, *, force: bool, dry: bool
     ) -> dict[str, Any]:
-        """Server-side apply. Raises Refused: 409 with the fields that others own."""
+        """Perform a server-side apply. Raises Refused (409) with the fields that other managers own."""
         live = self.objects.get(_key(resource, namespace, name))
         if item.get("metadata", {}).get("managedFields") is not None:
             raise Refused(400, "BadRequest", "metadata.managedFields must be nil")
@@ -176,7 +179,7 @@ class State:
         return self.create(resource, namespace, found, owners, dry=dry)
 
     def delete(self, resource: Resource, namespace: str, name: str, options: dict[str, Any]) -> dict[str, Any]:
-        """Raises Refused: 404, 409 if a precondition does not hold."""
+        """Delete an object. Raises Refused: 404 if the object is not found, 409 if a precondition fails."""
         before = self.get(resource, namespace, name)
         for asked, value in (options.get("preconditions") or {}).items():
             if before["metadata"].get(asked) != value:
@@ -202,7 +205,7 @@ class State:
         return before
 
     def compact(self) -> None:
-        """Forget the history: watches from before get 410."""
+        """Discard the history, so that watches from earlier versions get 410."""
         with self.lock:
             self.floor = self.version
             self.history.clear()
@@ -240,7 +243,7 @@ class State:
             self.lock.notify_all()
 
     def _kinds_changed(self, resource: Resource) -> None:
-        """Custom kinds are those of the CustomResourceDefinitions that are there now."""
+        """Rebuild the custom kinds from the current CustomResourceDefinitions, if `resource` is the CRD resource."""
         if resource.plural == "customresourcedefinitions":
             crds = [item["spec"] for key, item in self.objects.items() if key[1] == "customresourcedefinitions"]
             self.resources = [*served(), *(each for spec in crds for each in _custom(spec))]

@@ -1,4 +1,4 @@
-"""Streams of the fake API server: exec and attach run programs of this machine, port-forward connects to its loopback.
+"""Serves the streams of the fake API server. Exec and attach run local programs, and port-forward connects to loopback.
 
 Only a server that was made with `execute=True` does so. It answers as the API server and kubelet 1.36 with containerd do, which
 tests/e2e/test_kube_streams.py holds it to.
@@ -27,7 +27,7 @@ _BLOCK = 64 * 1024
 
 
 class Wire:
-    """The server's side of one WebSocket on a socket; `cut`: bytes that are sent before the connection breaks, -1 for all."""
+    """The server side of one WebSocket. `cut` is the number of bytes to send before the connection breaks, or -1 for no limit."""
 
     def __init__(self, sock: socket.socket, cut: int = -1) -> None:
         self._sock, self._left = sock, cut
@@ -35,13 +35,13 @@ class Wire:
         self.channels = Channels(server=True)
 
     def send(self, channel: int, data: bytes) -> None:
-        """One message. Raises OSError."""
+        """Send one message on a channel. Raises OSError."""
         with self._lock:
             self.channels.send(channel, data)
             self._flush()
 
     def close(self) -> None:
-        """The end, in order."""
+        """Close the WebSocket gracefully."""
         with self._lock, suppress(OSError):
             self.channels.close()
             self._flush()
@@ -58,7 +58,7 @@ class Wire:
         self._sock.sendall(data)
 
     def receive(self) -> list[Piece]:
-        """What came; nothing and `over` at the end."""
+        """Return the data that has arrived. At the end of the stream, return nothing and mark the stream as finished."""
         try:
             data = self._sock.recv(_BLOCK)
         except OSError:
@@ -71,7 +71,7 @@ class Wire:
 
     @property
     def over(self) -> bool:
-        """Whether nothing more comes."""
+        """Whether the stream has ended."""
         return self.channels.over
 
 
@@ -81,13 +81,13 @@ def is_upgrade(headers: Mapping[str, str]) -> bool:
 
 
 def chosen(headers: Mapping[str, str], spoken: tuple[str, ...]) -> str:
-    """The first protocol of the client's that the server speaks, or none."""
+    """Return the first protocol offered by the client that the server supports, or "" if there is none."""
     offered = [each.strip() for each in headers.get("sec-websocket-protocol", "").split(",")]
     return next((each for each in offered if each in spoken), "")
 
 
 def refused(pod: Any, target: str) -> bytes:
-    """Why the API server takes no stream to that container of a pod, as a Status; nothing if it does."""
+    """Return an error Status if the requested container is not in the pod, or empty bytes if the stream is allowed."""
     wanted = dict(parse_qsl(urlsplit(target).query)).get("container")
     if wanted in (None, *(each["name"] for each in json.loads(pod)["spec"]["containers"])):
         return b""
@@ -95,7 +95,7 @@ def refused(pod: Any, target: str) -> bytes:
 
 
 def head(headers: Mapping[str, str], protocol: str) -> bytes:
-    """The answer of status 101."""
+    """Build the `101 Switching Protocols` response."""
     lines = [
         "HTTP/1.1 101 Switching Protocols", "Upgrade: websocket", "Connection: Upgrade",
         f"Sec-WebSocket-Accept: {accepting(headers.get('sec-websocket-key', ''))}", f"Sec-WebSocket-Protocol: {protocol}",
@@ -104,7 +104,7 @@ def head(headers: Mapping[str, str], protocol: str) -> bytes:
 
 
 def serve(sock: socket.socket, target: str, protocol: str, cut: int = -1) -> None:
-    """One stream from its upgrade to its end."""
+    """Serve one exec, attach or port-forward stream, from the upgrade until the stream ends."""
     parts = urlsplit(target)
     query = parse_qsl(parts.query, keep_blank_values=True)
     with open_wire(sock, cut) as wire:
@@ -117,7 +117,7 @@ def serve(sock: socket.socket, target: str, protocol: str, cut: int = -1) -> Non
 
 @contextmanager
 def open_wire(sock: socket.socket, cut: int = -1) -> Iterator[Wire]:
-    """The WebSocket is closed in order at the end; a client that has left is no error."""
+    """Yield the server side of a WebSocket, and close it gracefully at the end. A client that has left is not an error."""
     wire = Wire(sock, cut)
     with suppress(OSError):
         yield wire
@@ -129,7 +129,7 @@ def open_wire(sock: socket.socket, cut: int = -1) -> Iterator[Wire]:
 
 
 def _run(wire: Wire, words: list[str], query: Mapping[str, str], *, half_close: bool) -> None:
-    """A process, its pipes or its terminal on the channels, and the status when it has ended."""
+    """Run a process with its pipes or terminal connected to the channels, and send the status when the process exits."""
     tty = query.get("tty") == "true"
     ours, theirs = os.openpty() if tty else (-1, -1)
     pipe: Any = theirs if tty else subprocess.PIPE
@@ -174,7 +174,7 @@ def _copy(handle: int, channel: int, wire: Wire) -> None:
 
 
 def _hear(wire: Wire, process: subprocess.Popen[bytes], into: int, *, half_close: bool) -> None:
-    """Input for the process, until the client goes; a client that goes ends it here, so that no test leaves a process."""
+    """Pass the client's input to the process. When the client leaves, end the process, so that no test leaves one running."""
     while not wire.over:
         for channel, data in wire.receive():
             with suppress(OSError, ValueError):
@@ -201,7 +201,7 @@ def _status(**more: Any) -> bytes:
 
 
 def describe_exit(code: int) -> bytes:
-    """The Status of a process that has ended."""
+    """Build the Status that reports the exit code of a process."""
     if code == 0:
         return _status(status="Success")
     code = code if code > 0 else 128 - code
@@ -217,7 +217,7 @@ def _no_program(name: str) -> bytes:
 
 
 def _forward(wire: Wire, number: int) -> None:
-    """A connection to a port of the loopback."""
+    """Connect the stream to a port on the loopback interface."""
     for channel in (0, 1):
         wire.send(channel, struct.pack("<H", number))
     try:
@@ -239,7 +239,7 @@ def _forward(wire: Wire, number: int) -> None:
 
 
 def _toward(wire: Wire, there: socket.socket) -> None:
-    """What the client sends; its end ends both directions."""
+    """Relay the client's data to the forwarded port. When the client's stream ends, shut down both directions."""
     with suppress(OSError):
         while not wire.over:
             for channel, data in wire.receive():

@@ -1,4 +1,4 @@
-"""What the fake API server does to workloads: the `scale` subresource, evictions under disruption budgets, and who is who.
+"""Implements the fake API server's `scale` subresource, evictions under disruption budgets, and identity reviews.
 
 There are no controllers: a budget's status is what a test put there, and an eviction uses up one of its allowed disruptions.
 """
@@ -23,7 +23,7 @@ _USERS = "/apis/authentication.k8s.io/v1/"
 def scale(
     state: State, resource: Resource, live: dict[str, Any], *, method: str, body: bytes, manager: str, dry: bool
 ) -> dict[str, Any]:
-    """The Scale of an object, after the change if there is one. Raises Refused."""
+    """Return the Scale of an object, after applying the requested change, if any. Raises Refused."""
     if resource.plural not in _SCALED:
         raise _UNKNOWN
     if method != "GET":
@@ -49,7 +49,7 @@ def _scale_of(item: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def evict(state: State, resource: Resource, pod: dict[str, Any], asked: dict[str, Any]) -> dict[str, Any]:
-    """Delete a pod if its budget lets it go. Raises Refused: 429 if not, 500 if it has two budgets."""
+    """Delete a pod if its disruption budget allows it. Raises Refused: 429 if the budget forbids it, 500 for two budgets."""
     meta, options = pod["metadata"], asked.get("deleteOptions") or {}
     for key, value in (options.get("preconditions") or {}).items():
         if meta.get(key) != value:
@@ -83,7 +83,7 @@ def _use_budget(state: State, meta: Mapping[str, Any], *, dry: bool) -> None:
 
 
 def reviews(state: State, path: str, document: Mapping[str, Any], user: str) -> dict[str, Any] | None:
-    """SelfSubjectReview, TokenReview and SelfSubjectRulesReview; None for any other path."""
+    """Respond to a SelfSubjectReview, TokenReview or SelfSubjectRulesReview. Return None for any other path."""
     if path == "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews":
         every = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}
         rules = {"resourceRules": [every], "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}], "incomplete": False}

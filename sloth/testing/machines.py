@@ -14,7 +14,7 @@ from sloth.model.plan import MachineRequest
 
 
 class FakeMachines(Machines):
-    """Machines `NAME` with increasing ids, so that a recreated one can be told from a kept one."""
+    """In-memory machines with increasing IDs, so that a recreated machine can be distinguished from a kept machine."""
 
     def __init__(self, directory: Path | None = None, *, after: Callable[[str], None] = lambda _what: None) -> None:
         """`after` is called with a description after each machine was created, started or deleted."""

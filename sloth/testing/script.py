@@ -10,7 +10,7 @@ from sloth.model.step import Do, Put, Result, Script, Step, Upload
 
 
 def rehearse(script: Script[Any], answers: Mapping[str, Result | str] | None = None) -> list[Step]:
-    """All steps that the script yields, in order.
+    """Return all steps that the script yields, in order.
 
     A step whose title is in `answers` gets that Result (or a successful one with that output); others get what a rehearsal
     predicts for a new node.

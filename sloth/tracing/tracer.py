@@ -1,4 +1,4 @@
-"""The OpenTelemetry SDK, set up by its own variables, with an exporter that cannot hold a command up."""
+"""Sets up the OpenTelemetry SDK from its standard environment variables, with an exporter that cannot stall a command."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class _Exporter(OTLPSpanExporter):
 
 
 class _Requests(Spans):
-    """Only of requests that belong to a trace: not of a server's own."""
+    """Records spans only for Kubernetes requests that belong to a trace, and not for a server's own requests."""
 
     def begin(self, about: About) -> Begun:
         parent = _CURRENT.get()
@@ -59,7 +59,7 @@ class _Requests(Spans):
 
 
 class Tracer:
-    """The spans of one command. Raises UnsupportedSetting, and what the SDK raises for invalid variables."""
+    """Records the spans of one command. Raises UnsupportedSetting, or the SDK's exceptions for invalid variables."""
 
     def __init__(self) -> None:
         if _read_setting("PROTOCOL") not in ("", PROTOCOL):
@@ -110,7 +110,7 @@ class Tracer:
             _fail(current, code)
 
     def close(self) -> bool:
-        """Export what is left, for a limited time. Returns whether the collector has all spans."""
+        """Export the remaining spans within the timeout. Return whether the collector has received all spans."""
         # The SDK would wait for 30 seconds, whatever the exporter's timeout is.
         closing = threading.Thread(target=self._provider.shutdown, name="traces", daemon=True)
         closing.start()
@@ -123,7 +123,10 @@ def _read_setting(name: str) -> str:
 
 
 def _find_parent() -> Context:
-    """The current span, else that of the CI job (opentelemetry.io, "Environment Variables as Context Propagation Carriers")."""
+    """Return the context of the current span, or else of the CI job's span.
+
+    See opentelemetry.io, "Environment Variables as Context Propagation Carriers".
+    """
     if (current := _CURRENT.get()) is not None:
         return trace.set_span_in_context(current, Context())
     carrier = {name: os.environ.get(name.upper(), "") for name in ("traceparent", "tracestate")}

@@ -1,4 +1,4 @@
-"""The version data in effect: the user's file, or else sloth's own with the additions of a mirror."""
+"""Loads the version data in effect: the user's file, or else sloth's bundled file with the additions from a mirror."""
 
 from __future__ import annotations
 
@@ -84,7 +84,10 @@ def _read(path: Path) -> VersionData:
 
 
 def _with_additions(own: VersionData, newer: VersionData) -> VersionData:
-    """Add releases and days. Known releases and the default stay, because clusters without that mirror use the result too."""
+    """Add the releases and end-of-support dates of `newer` to `own`.
+
+    Known releases and the default version stay unchanged, because clusters without that mirror use the result too.
+    """
     releases = {}
     for name, known in own.releases.items():
         rows = {**newer.releases[name], **known}

@@ -26,7 +26,7 @@ _DESCRIPTION = re.compile(r"[\w .+-]{1,80}", re.ASCII)
 
 @dataclass(frozen=True, kw_only=True)
 class VersionData:
-    """The content of the file. Releases and days of support are ordered newest first."""
+    """The content of `versions.toml`. Releases and end-of-support dates are ordered newest first."""
 
     updated: date
     default_minor: str
@@ -43,7 +43,7 @@ class VersionData:
 
 
 def parse_data(content: bytes) -> VersionData:
-    """Parse the file, ignoring what a newer sloth has added. Raises ValueError, in words."""
+    """Parse `versions.toml`, ignoring anything that a newer sloth has added. Raises ValueError with a readable message."""
     try:
         document = tomllib.loads(decode_file(content))
     except RecursionError:

@@ -25,7 +25,7 @@ class Removed:
 
     @property
     def qualified(self) -> str:
-        """Its name for kubectl: `workloads.v1alpha2.scheduling.k8s.io`."""
+        """The resource's fully qualified name for kubectl, such as `workloads.v1alpha2.scheduling.k8s.io`."""
         group, _, version = self.api.partition("/")
         return f"{self.resource}.{version}.{group}"
 
@@ -72,7 +72,7 @@ _LABEL = re.compile(r'(\w+)="([^"]*)"')
 
 
 def between(running: str, target: str) -> list[Removed]:
-    """APIs that the running version serves and the target does not."""
+    """List the APIs that the `running` version serves and the `target` version does not."""
     return [each for each in (*TABLE, *DROPPED) if minor(running) < each.minor <= minor(target)]
 
 
@@ -82,7 +82,10 @@ def dropped_between(running: str, target: str) -> list[Removed]:
 
 
 def requested(metrics: str) -> list[Removed]:
-    """Requested APIs from lines of the metric, in order and without duplicates. Skips lines without a removing release."""
+    """Parse the requested deprecated APIs from the metrics, sorted and without duplicates.
+
+    Lines without a removal release are skipped.
+    """
     found = {}
     for line in metrics.splitlines():
         if not line.startswith(f"{_METRIC}{{") or line.rpartition(" ")[2] in ("0", ""):

@@ -1,4 +1,4 @@
-"""Settings with which a component of a version does not start.
+"""Finds the flags and feature gates that prevent a component of a given version from starting.
 
 Sources: kubernetes/kubernetes, CHANGELOG-1.37.md and the feature gates of v1.36.3 and v1.37.2; etcd.io, "Upgrade etcd from v3.6
 to v3.7".
@@ -17,7 +17,7 @@ from sloth.versions.removed_apis import dropped_between
 
 @dataclass(frozen=True, kw_only=True)
 class Changes:
-    """What one minor version no longer accepts. Names are separated by blanks."""
+    """The settings that one minor version no longer accepts. Names are separated by spaces."""
 
     etcd: str  # the oldest that it comes with
     flags: Mapping[str, str]  # by part of the spec

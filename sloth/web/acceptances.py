@@ -1,4 +1,4 @@
-"""Warnings that somebody has accepted on the page.
+"""Stores the warnings that users have accepted in the web UI.
 
 They are kept in a ConfigMap, which is read and written as the caller: RBAC decides, all servers agree, and they end with the
 cluster. `spec.scan.exceptions` needs a spec and a run, which members and foreign clusters lack.
@@ -42,14 +42,14 @@ class Acceptance(BaseModel):
 
 @dataclass(frozen=True)
 class Acceptable:
-    """A warning. Its `id` changes with its severity, subjects and wording."""
+    """A warning that a user can accept. The `id` changes with the warning's severity, subjects and wording."""
 
     id: str
     title: str
     figures: list[float]
 
     def find_acceptance(self, acceptances: dict[str, Acceptance]) -> Acceptance | None:
-        """Return its acceptance, unless one of its figures has moved since."""
+        """Return the warning's acceptance, unless a number in the warning has changed by more than the tolerance."""
         acceptance = acceptances.get(self.id)
         if acceptance is None or len(acceptance.figures) != len(self.figures):
             return None
@@ -58,7 +58,7 @@ class Acceptable:
 
 
 def identify_warning(code: str, severity: str, subjects: Sequence[str], text: str, *, measured: bool) -> Acceptable:
-    """Identify a warning. `measured`: the figures of its text are amounts, and no ports or versions."""
+    """Compute the identity of a warning. `measured` means that the numbers in the text are amounts, not ports or versions."""
     wording = _FIGURE.sub("#", text) if measured else text
     digest = hashlib.sha256(json.dumps([code, severity, sorted(subjects), wording]).encode()).hexdigest()[:24]
     figures = [float(figure) for figure in _FIGURE.findall(text)] if measured else []
@@ -66,7 +66,7 @@ def identify_warning(code: str, severity: str, subjects: Sequence[str], text: st
 
 
 async def read_acceptances(client: AsyncClient) -> dict[str, Acceptance]:
-    """Return those that have not ended, by id. What cannot be read is not accepted."""
+    """Return the unexpired acceptances by ID. An acceptance that cannot be read does not count."""
     try:
         stored = await client.with_timeout(PATIENCE).get("configmaps", NAME, NAMESPACE)
     except SlothError:
@@ -82,7 +82,7 @@ async def require_right(scope: Scope) -> None:
 
 
 async def accept(scope: Scope, warning: Acceptable, reason: str) -> None:
-    """Store an acceptance, and drop those that have ended. Raises SlothError."""
+    """Store an acceptance of the warning, and delete the expired acceptances. Raises SlothError."""
     until = datetime.now(UTC).date() + _LASTS
     acceptance = Acceptance(reason=reason, by=scope.actor.name or person(), until=until, figures=warning.figures)
     entry = {warning.id: acceptance.model_dump_json()}

@@ -1,4 +1,4 @@
-"""Where the server listens, and under which names it is reached."""
+"""Handles the address on which the server listens, and the host names under which clients reach the server."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _HOST = r"[a-z0-9_.-]+|\[[0-9a-f:.]+\]"
 
 
 def listen(port: int | None, host: str = "127.0.0.1") -> socket.socket:
-    """Listen at this port, or without one at the usual port if it is free. An empty host is every address. Raises UsageError."""
+    """Listen on `port`, or without a port on the default port if it is free. An empty `host` means every address.
+
+    Raises UsageError.
+    """
     both = not host and socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if both or ":" in host else socket.AF_INET
     try:
@@ -34,7 +37,7 @@ def parse_listen(text: str) -> tuple[int, str]:
 
 
 def parse_url(text: str) -> tuple[str, str]:
-    """Return a public address's origin, as browsers write it, and its path without a last slash. Raises UsageError."""
+    """Return the origin of a public URL, as browsers write it, and the path without a trailing slash. Raises UsageError."""
     found = re.fullmatch(rf"https://({_HOST})(?::([0-9]{{1,5}}))?((?:/\w[\w.~-]*)*)/?", text, re.IGNORECASE | re.ASCII)
     hint = "sloth ui --listen :8443 --url https://sloth.example.com"
     if not found or not 0 < int(found[2] or 443) <= 65535:
@@ -53,7 +56,7 @@ def bracket(host: str) -> str:
 
 
 def list_own_names(host: str) -> list[str]:
-    """Names and addresses of this machine, the best one first. `host` is where the server listens."""
+    """List the names and addresses of this machine, best first. `host` is the address on which the server listens."""
     own = socket.gethostname()
     names = [own, socket.getfqdn(), f"{own.partition('.')[0]}.local"]
     with suppress(OSError, UnicodeError):

@@ -33,7 +33,7 @@ _FAILURES: dict[int | str, dict[str, Any]] = {
 
 
 def create_app(server: Server) -> FastAPI:
-    """Return the application. Its end closes the server's clients."""
+    """Create the application. When the application shuts down, the server's cluster clients are closed."""
 
     @asynccontextmanager
     async def lifespan(app: FastAPI) -> AsyncIterator[None]:

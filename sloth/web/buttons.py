@@ -1,4 +1,4 @@
-"""The plan behind a button, and which buttons a user gets."""
+"""Plans the action behind a button in the web UI, and decides which buttons a user gets."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class ButtonPlan(BaseModel):
 
 
 async def plan_button(scope: Scope, mend: Mend) -> ButtonPlan:
-    """Keep the plan for the scope's user. Raises SlothError, ManyErrors."""
+    """Plan the action of a button, and store the plan for the scope's user. Raises SlothError or ManyErrors."""
     warnings: list[str] = []
     listening = replace(scope, client=scope.client.with_warnings(warnings.append))
     plan, parts = await make_plan(listening, mend, via="page", queue="buttons")

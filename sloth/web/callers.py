@@ -1,4 +1,4 @@
-"""Who sends a request."""
+"""Defines the sender of a request: the logged-in user and the user's session."""
 
 from __future__ import annotations
 
@@ -14,7 +14,9 @@ Kind = Literal["ticket", "browser", "token"]
 
 @dataclass(frozen=True)
 class Session:
-    """One log-in. It is of a local `user`, of a provider's grant, or with neither of the owner; `name` is what clusters see.
+    """The login of a local `user`, of an identity provider's grant, or, if neither is set, of the owner.
+
+    `name` is the name that clusters see.
 
     The `id` opens nothing: it is a digest of the cookie, or the `jti` of a token that needs a signature.
     """

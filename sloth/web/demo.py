@@ -1,4 +1,4 @@
-"""`sloth ui --demo`: a simulated cluster in a process of its own, and a data folder that is deleted afterwards."""
+"""Starts `sloth ui --demo`: a simulated cluster in a separate process, and a data directory that is deleted afterwards."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ from sloth.model.options import Options
 
 @contextmanager
 def start_demo() -> Iterator[ClusterManager]:
-    """The process ends when its input is closed, so also when this one is killed. Raises SlothError."""
+    """Start the demo cluster's process, and yield a manager that knows the cluster.
+
+    The process ends when its input is closed, and thus also when sloth is killed. Raises SlothError.
+    """
     command = [sys.executable, "-P", "-m", "sloth.demo"]
     with (
         tempfile.TemporaryDirectory(prefix="sloth-demo-") as folder,

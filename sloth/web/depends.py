@@ -1,4 +1,4 @@
-"""What routes ask for by annotation: the server, the caller, a cluster, a client as the caller, a page of a list."""
+"""Defines the FastAPI dependencies of routes: the server, the caller, a cluster, the caller's client, and paging."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ ServerDep = Annotated[Server, Depends(get_server)]
 
 
 async def identify_caller(connection: HTTPConnection, server: ServerDep) -> Caller:
-    """Raises Refusal (401)."""
+    """Return the logged-in caller of the request. Raises Refusal (401) if nobody is logged in."""
     caller = await server.logins.identify(connection)
     if caller is None:
         raise not_logged_in()
@@ -58,7 +58,7 @@ def limit_rate(connection: HTTPConnection, rate: str, *key: str) -> None:
 
 
 async def admit(connection: HTTPConnection, server: ServerDep, caller: CallerDep) -> AsyncIterator[None]:
-    """Let a request in. Raises Refusal (401, 403, 429)."""
+    """Enforce read-only mode and the caller's limits on requests and WebSockets. Raises Refusal (401, 403, 429)."""
     if server.read_only:
         require_reading(connection)
     limit_rate(connection, server.request_rate, "requests", caller.name)

@@ -1,4 +1,4 @@
-"""Errors as HTTP answers. The body is the envelope that commands print with `--output json`."""
+"""Converts errors to HTTP responses. The body is the envelope that commands print with `--output json`."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ class Failure(BaseModel):
 
 
 def convert(error: BaseException) -> SlothError | ManyErrors:
-    """Return any exception as an error for the caller. Of a defect, the traceback goes to the server's log only."""
+    """Convert any exception to an error for the caller. The traceback of an internal error goes only to the server's log."""
     if isinstance(error, RequestValidationError):
         return refuse_values([_explain_fault(each) for each in error.errors()[:20]])
     if isinstance(error, HTTPException):
@@ -123,14 +123,14 @@ def refuse_values(faults: Sequence[str]) -> Refusal:
 
 
 def _explain_fault(fault: Mapping[str, Any]) -> str:
-    """Put an error of pydantic into words, without the input, which may be a password."""
+    """Describe a pydantic error in a sentence. The input is left out, because the input may be a password."""
     names = [step for step in fault["loc"][1:] if isinstance(step, str)]
     demand = _DEMANDS.get(fault["type"], "is not valid").format_map(fault.get("ctx", {}))
     return f"`{names[-1]}` {demand}" if names else f"the request {demand}"
 
 
 def describe(error: BaseException) -> dict[str, object]:
-    """The JSON of an error that ends a stream."""
+    """Return the JSON form of an error that ends a stream."""
     return errors_of(convert(error))[0].as_dict()
 
 

@@ -1,4 +1,4 @@
-"""A source of live data for the page."""
+"""Defines the types of a feed, which is a source of live data for the web UI."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class FeedRequest:
-    """Who opens a feed, and with which message. `state` has what the routers' lifespans keep."""
+    """A request to open a feed, with the caller and the message. `state` holds the objects that the routers' lifespans keep."""
 
     server: Server
     caller: Caller

@@ -1,4 +1,4 @@
-"""The assistant's causes as the overview, an object's page and Ctrl K show them."""
+"""Converts the assistant's causes to the findings that the overview, an object's page and the Ctrl-K palette show."""
 
 from __future__ import annotations
 
@@ -61,11 +61,11 @@ def locate_subject(subject: str) -> Reference | None:
 
 
 def link_finding(row: Mapping[str, Any]) -> ShownFinding:
-    """Add the objects to one of an answer's `causes`."""
+    """Convert one of an answer's `causes` to a finding with references to the Kubernetes objects that it names."""
     affects = [Mention(subject=subject, about=locate_subject(subject)) for subject in row["affects"][:_MOST_AFFECTED]]
     return ShownFinding.model_validate({**row, "about": locate_subject(row["subject"]), "affects": affects})
 
 
 def show_cause(cause: Cause, ages: Ages | None = None) -> ShownFinding:
-    """Return a cause without a plan."""
+    """Convert a cause to a finding for the web UI, without a plan."""
     return link_finding(describe_cause(cause, "", (), ages))

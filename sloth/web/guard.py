@@ -1,4 +1,4 @@
-"""What holds for every request: a known Host and Origin, a body of limited size, and headers that confine the page."""
+"""Enforces for every request a known Host and Origin and a limited body size, and adds security headers to the response."""
 
 from __future__ import annotations
 
@@ -76,7 +76,9 @@ class Guard:
         return too_large() if size.isdecimal() and int(size) > LARGEST_BODY else None
 
     def _limit_body(self, scope: Scope, receive: Receive) -> Receive:
-        """Also for bodies without a length. FastAPI parses a body before it asks who sent it, so a large one needs a log-in here.
+        """Wrap `receive` to limit the body size, even for a body without a declared length.
+
+        A large body requires a login here, because FastAPI parses a body before it authenticates the sender.
 
         It turns any error but HTTPException into a 400, and Starlette's own limit answers in plain text.
         """

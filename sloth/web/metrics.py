@@ -1,4 +1,4 @@
-"""The server's own figures, for Prometheus. Labels come from the code only, never from a request or a cluster."""
+"""Exports the server's own metrics for Prometheus. Labels come only from the code, never from a request or a cluster."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ router = APIRouter(tags=["metrics"])
 
 
 class Metrics:
-    """Of one application."""
+    """The Prometheus metrics of one ASGI application."""
 
     def __init__(self) -> None:
         registry = self.registry = CollectorRegistry()
@@ -78,7 +78,7 @@ class Meter:
 
 
 def _name_route(scope: Scope) -> str:
-    """A route does not know the prefix with which it was included."""
+    """Return the route's path as a metric label. The prefix is added here, because a route does not know its own prefix."""
     route = scope.get("route")
     if route is None or not getattr(route, "include_in_schema", False):
         return "other"  # the page, its files, and what was refused before it had a route

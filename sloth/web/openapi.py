@@ -1,4 +1,4 @@
-"""What /api/openapi.json says beyond FastAPI's routes: how to log in, and the WebSockets, which OpenAPI has no words for."""
+"""Extends /api/openapi.json beyond FastAPI's routes with the login methods, and the WebSockets, which OpenAPI cannot express."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ the same error code and hint as on the command line."""
 
 
 class Api(FastAPI):
-    """FastAPI with the whole schema."""
+    """A FastAPI application whose OpenAPI schema also describes logins, WebSockets and feeds."""
 
     def openapi(self) -> dict[str, Any]:
         """Return the schema, which is made at the first call."""
@@ -44,7 +44,7 @@ class Api(FastAPI):
 
 
 def _describe_sockets() -> dict[str, Any]:
-    """An operation for each path: that of the GET with which the socket opens."""
+    """Describe each WebSocket path by the GET operation that opens the socket."""
     handshakes = APIRouter(prefix="/api")
     for route in (route for router in PRIVATE for route in router.routes if isinstance(route, APIWebSocketRoute)):
         handshakes.add_api_route(route.path, route.endpoint, operation_id=route.name)

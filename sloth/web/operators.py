@@ -1,4 +1,4 @@
-"""Which workloads look after which custom kinds. Kubernetes does not record that, so it is inferred from RBAC.
+"""Finds the workloads that manage each custom kind. Kubernetes does not record this, so it is inferred from RBAC.
 
 Format of rules: kubernetes.io, "Using RBAC Authorization".
 """
@@ -68,7 +68,7 @@ def summarize_definition(item: Object) -> Definition:
 
 
 async def find_operators(client: AsyncClient) -> list[Operator]:
-    """Return them by group. Raises SlothError, also if the definitions may not be listed."""
+    """List the operators, one for each API group of custom kinds. Raises SlothError, also if the CRDs may not be listed."""
     groups = defaultdict[str, list[Definition]](list)
     async for item in client.each("crds", limit=50):  # their schemas are large
         groups[item["spec"]["group"]].append(summarize_definition(item))
@@ -101,7 +101,10 @@ async def _list_if_allowed(client: AsyncClient, kind: str) -> list[Object] | Non
 
 
 def _find_writable_groups(lists: Mapping[str, Sequence[Object] | None]) -> dict[tuple[str, str], set[str]]:
-    """By namespace and name of a service account. A rule for the group `*` counts for none: it would name every administrator."""
+    """Map each service account's namespace and name to the API groups that the account may write.
+
+    A rule for the group `*` counts for no group, because it would match every administrator.
+    """
     cluster_roles, roles, cluster_bindings, bindings = (lists[kind] or () for kind in _RBAC)
     by_role = {key_of(role): set(_list_groups(role)) for role in (*cluster_roles, *roles)}
     found = defaultdict[tuple[str, str], set[str]](set)

@@ -1,4 +1,4 @@
-"""Checks that go on in the background: a browser has six connections, and must not spend them waiting for dead clusters."""
+"""Runs checks in the background, because a browser has six connections and must not spend them waiting for dead clusters."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ _KEPT_SECONDS = 30  # for a result that nobody has fetched
 
 
 class PendingChecks(Generic[T]):
-    """One check at a time for each key. A result is given out once; the request after that starts a new check."""
+    """Runs one check at a time for each key. A result is returned once, and the next request starts a new check."""
 
     def __init__(self) -> None:
         self._tasks: dict[Hashable, tuple[float, asyncio.Future[T]]] = {}
 
     async def collect(self, key: Hashable, check: Callable[[], Awaitable[T]], seconds: float) -> T | None:
-        """Return None if it has not ended after so many seconds. Raises what `check` raises."""
+        """Start or join the check for `key`. Return its result, or None after `seconds`. Raises what `check` raises."""
         now = time.monotonic()
         for old in [each for each, (began, _) in self._tasks.items() if now - began > _KEPT_SECONDS]:
             self._tasks.pop(old)[1].cancel()
@@ -33,7 +33,7 @@ class PendingChecks(Generic[T]):
         return entry[1].result()
 
     async def close(self) -> None:
-        """Cancel those under way."""
+        """Cancel the running checks."""
         tasks = [task for _, task in self._tasks.values()]
         for task in tasks:
             task.cancel()

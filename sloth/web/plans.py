@@ -1,4 +1,4 @@
-"""Plans of uploads, edits and undos as the API shows them, and applying them for one request."""
+"""Plans and applies uploads, edits and undos for one request, and defines how the API shows these plans."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Plan(BaseModel):
 
 
 class Planner:
-    """Plans and applies for one request. All methods raise SlothError and ManyErrors."""
+    """Plans and applies changes for one request. All methods raise SlothError and ManyErrors."""
 
     def __init__(self, scope: Scope, history: History) -> None:
         self.history = history
@@ -73,21 +73,21 @@ class Planner:
         self._previews = Previews(replace(scope, client=self._client), history)
 
     async def plan(self, source: Source) -> Plan:
-        """Compare, and store the plan."""
+        """Compare the source with the cluster, and store the resulting plan."""
         draft = await source.compare(self._client)
         return await self._describe(await self._previews.add(source, draft), draft)
 
     async def find_source(self, digest: str) -> Source:
-        """Return what a waiting plan was made from."""
+        """Return the upload, edit or undo from which a pending plan was created."""
         return await self._previews.find_source(digest)
 
     async def apply(self, digest: str, *, force: bool) -> Plan:
-        """Apply a waiting plan, once."""
+        """Apply a pending plan. A plan can be applied only once."""
         source, draft = await self._previews.take(digest, partial(_require_force, force=force))
         return await self._carry_out(source, digest, draft)
 
     async def apply_at_once(self, source: Source, *, force: bool, dry_run: bool) -> Plan:
-        """Compare and apply."""
+        """Compare the source with the cluster and apply the change, without storing a plan."""
         draft = await source.compare(self._client)
         _require_force(draft, force=force)
         digest = await asyncio.to_thread(compute_digest, source, draft)

@@ -1,4 +1,4 @@
-"""Where a user has rights: their own namespaces, and the kinds that they may list nowhere."""
+"""Finds where a user has permissions: the user's own namespaces, and the kinds that the user may not list anywhere."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Reach(BaseModel):
 
 
 async def list_own_namespaces(clusters: ClusterManager, scope: Scope) -> list[str]:
-    """List the namespaces in which the user is known to have rights. Raises SlothError."""
+    """List the namespaces in which the user is known to have permissions. Raises SlothError."""
     bound = await _list_bound(clusters, scope)
     reviews = await asyncio.gather(*map(scope.client.rights, bound))
     # The server's credentials found these names, so the cluster must confirm each to the user.
@@ -39,7 +39,7 @@ async def list_own_namespaces(clusters: ClusterManager, scope: Scope) -> list[st
 
 
 async def _list_bound(clusters: ClusterManager, scope: Scope) -> list[str]:
-    """List the namespaces with a RoleBinding that names a member. Kubernetes has no way for users to ask that themselves."""
+    """List the namespaces with a RoleBinding that names the team member. Kubernetes gives users no way to ask this themselves."""
     if scope.actor.is_owner:
         return []
     user = await scope.client.who_am_i()
@@ -57,7 +57,7 @@ async def _list_bound(clusters: ClusterManager, scope: Scope) -> list[str]:
 
 
 def _identify(subject: Map, binding: Map) -> tuple[str, str]:
-    """Return kind and name. A service account is a user, by default of the binding's namespace."""
+    """Return the kind and name of a binding's subject. A service account is a user, by default in the binding's namespace."""
     if subject.get("kind") != "ServiceAccount":
         return text(subject, "kind"), text(subject, "name")
     namespace = text(subject, "namespace") or binding["metadata"]["namespace"]
@@ -65,7 +65,10 @@ def _identify(subject: Map, binding: Map) -> tuple[str, str]:
 
 
 async def find_reach(clusters: ClusterManager, scope: Scope, kinds: Sequence[str]) -> Reach:
-    """Review these kinds. The scope's namespace is preferred if the user may list its pods. Raises SlothError."""
+    """Find the user's initial namespace, and which of `kinds` the user may not list.
+
+    The scope's namespace is preferred if the user may list its pods. Raises SlothError.
+    """
     client = scope.client.with_timeout(PATIENCE)
     if await client.may("list", "*", EVERYWHERE):
         return Reach(namespace="", denied=[])

@@ -1,4 +1,4 @@
-"""`sloth ui --read-only`: which requests it serves."""
+"""Decides which requests `sloth ui --read-only` serves."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rights on sloth's own verbs that routes ask for."""
+"""Checks the permissions for sloth's own operations that routes require."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ async def is_allowed(caller: Caller, client: AsyncClient, verb: Verb, subject: S
 
 
 async def list_allowed(caller: Caller, client: AsyncClient) -> dict[str, list[str]]:
-    """Raises SlothError."""
+    """Return the verbs that the caller may use on each of sloth's own subjects. Raises SlothError."""
     pairs = [(verb, subject) for subject, verbs in VERBS.items() for verb in verbs]
     answers = await asyncio.gather(*(is_allowed(caller, client, *pair) for pair in pairs))
     allowed = {pair for pair, answer in zip(pairs, answers, strict=True) if answer}
@@ -39,5 +39,5 @@ async def list_allowed(caller: Caller, client: AsyncClient) -> dict[str, list[st
 
 
 async def require(caller: Caller, client: AsyncClient, verb: Verb, subject: Subject) -> None:
-    """Raises SlothError."""
+    """Raise SlothError unless the caller may use `verb` on `subject`."""
     await review.require(caller.actor, client, verb, subject)

@@ -27,7 +27,10 @@ from sloth.web.server import Server
 
 @dataclass(frozen=True)
 class Started:
-    """Where the server is. The owner's `address` has a ticket, and `entry` another one. `reused`: another process serves it."""
+    """Describes a started server. The owner's `address` has a ticket, and `entry` has a second ticket.
+
+    `reused` means that another process runs the server.
+    """
 
     address: str
     entry: str = ""
@@ -40,7 +43,7 @@ class Started:
 
 @dataclass(frozen=True)
 class TeamSettings:
-    """The options of team mode. Without `tls`, a proxy at `url` provides it."""
+    """The options of team mode. Without `tls`, a proxy at `url` provides TLS."""
 
     listen: str | None = None
     url: str = ""
@@ -80,7 +83,7 @@ class Runner(uvicorn.Server):
         await super().shutdown(sockets)
 
     def _abort_connections(self) -> None:
-        """TLS waits for the peer to confirm the end, which an idle client never does."""
+        """Abort all open connections. TLS waits for the peer to confirm the shutdown, which an idle client never does."""
         for connection in list(self.server_state.connections):
             connection.transport.abort()
 
@@ -88,7 +91,10 @@ class Runner(uvicorn.Server):
 def serve_owner(
     options: Options, announce: Announce, *, demo: bool, port: int | None, cluster: str = "", read_only: bool = False
 ) -> None:
-    """Serve until a signal comes. If a server with the same options runs already, only announce that. Raises SlothError."""
+    """Serve the owner on loopback until a signal arrives.
+
+    If a server with the same options is already running, only announce that server. Raises SlothError.
+    """
     with _end_on_signals(), ExitStack() as stack:
         page = f"clusters/{asyncio.run(ClusterManager(options).find(cluster)).id}" if cluster else ""
 
@@ -151,7 +157,10 @@ def _find_gaps(logins: Logins) -> Iterator[str]:
 
 @contextmanager
 def _end_on_signals() -> Iterator[None]:
-    """Uvicorn stops in order and then raises the signal again, which by default would skip all cleanup."""
+    """Let cleanup run after a signal.
+
+    Uvicorn stops gracefully and then raises the signal again, which by default would skip all cleanup.
+    """
 
     def stop(number: int, frame: object) -> None:
         signal.raise_signal(signal.SIGTERM)

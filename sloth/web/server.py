@@ -1,4 +1,4 @@
-"""What all routes share for the life of the process."""
+"""Defines the objects and settings that all routes share for the life of the process."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from sloth.web.login.store import find_folder
 
 @dataclass(frozen=True)
 class Server:
-    """`origins` are the addresses under which browsers may reach it, such as `http://127.0.0.1:8642`; the first is shown.
+    """The shared state of the web server.
+
+    `origins` are the addresses at which browsers may reach the server, such as `http://127.0.0.1:8642`; the first is shown to
+    users.
 
     State of one part of the API belongs to that part's router, in its `lifespan`.
     """
@@ -41,12 +44,16 @@ class Server:
 
     @property
     def is_secure(self) -> bool:
-        """Whether browsers reach it by HTTPS."""
+        """Whether browsers reach the server by HTTPS."""
         return self.origins[0].startswith("https:")
 
     @property
     def cookie(self) -> str:
-        """The name of the session's cookie. Cookies know no ports; `__Host-` keeps other hosts of the domain from setting it."""
+        """The name of the session cookie.
+
+        The name contains the port because cookies ignore ports, and `__Host-` keeps other hosts of the domain from setting the
+        cookie.
+        """
         prefix = "__Secure-" if self.base_path else "__Host-"  # browsers take `__Host-` only for the path /
         return f"{prefix if self.is_secure else ''}sloth-{urlsplit(self.origins[0]).port or 443}"
 

@@ -1,4 +1,7 @@
-"""Watches in rounds. The API server checks rights only when a watch opens, and a cut network says nothing: so each is short."""
+"""Watches objects with a series of short requests.
+
+Each request is short because the API server checks permissions only when a watch opens, and a broken network gives no signal.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ NAMESPACE = r"^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$"
 
 @asynccontextmanager
 async def limit_time(seconds: float) -> AsyncIterator[None]:
-    """Raises ConnectError if the block takes longer."""
+    """Limit the block to `seconds`. Raises ConnectError if the block takes longer."""
     try:
         async with asyncio.timeout(seconds):
             yield

@@ -1,4 +1,4 @@
-"""Runs the builds of one run in sequence with one progress bar. Skips results of interrupted runs."""
+"""Runs a command's Go builds in sequence, with one progress bar. Skips work that an interrupted run has finished."""
 
 from __future__ import annotations
 

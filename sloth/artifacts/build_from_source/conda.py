@@ -13,7 +13,7 @@ _HINT = "set spec.artifacts.source to upstream, or spec.artifacts.mirror"
 
 
 def fetch_program(need: Need, arch: str, store: Store) -> Stored:
-    """Download the need's package with micromamba, and return the program in it, which must have the pinned digest.
+    """Download the artifact's conda package with micromamba, and return the program, which must have the pinned digest.
 
     Raises MachinesError.
     """

@@ -114,7 +114,7 @@ def _merge(target: Path, sources: Sequence[Path]) -> None:
 
 
 def _place(name: str) -> str:
-    """Path of a package's entry in the layer: relative, with /bin, /lib and the like moved below /usr."""
+    """Return the path of a package's entry in the layer: relative, with /bin, /lib and similar directories moved below /usr."""
     return _MERGED.sub(r"usr/\1", name.removeprefix("./").strip("/"))
 
 

@@ -1,4 +1,4 @@
-"""Runs one `go build` with an estimate of its work, progress, and its output after a failure."""
+"""Runs one `go build`: estimates its work, reports its progress, and quotes its output after a failure."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _FILES = '{{.ImportPath}}\t{{.Stale}}\t{{.Dir}}\t{{join .GoFiles "\t"}}'
 
 @dataclass(frozen=True, kw_only=True)
 class Build:
-    """The main packages of one module folder to build."""
+    """One `go build` of main packages from one module directory."""
 
     title: str
     source: Path
@@ -42,7 +42,7 @@ class Build:
 
     @property
     def cost_name(self) -> str:
-        """Its key in costs.json: `containerd`, or `containerd/kubernetes-1.37.mod`."""
+        """The build's key in costs.json, such as `containerd` or `containerd/kubernetes-1.37.mod`."""
         return self.source.name if self.module_file == DEFAULT else f"{self.source.name}/{self.module_file}"
 
     def command(self, go: str, verb: str, *words: str) -> list[str]:
@@ -57,7 +57,7 @@ class Build:
 
 
 def is_test(package: str) -> bool:
-    """Whether it is `PACKAGE.test`, Go's name for the program with the tests of a package."""
+    """Return whether `package` has the form `PACKAGE.test`, Go's name for the program with a package's tests."""
     return package.endswith(".test")
 
 
@@ -74,7 +74,7 @@ class Work:
 
 
 def find_work(build: Build, toolchain: Toolchain, folders: set[str]) -> Work:
-    """Return the remaining work; downloads missing modules. Raises MachinesError.
+    """Estimate the remaining work of a build, and download missing modules. Raises MachinesError.
 
     `folders`: packages that an earlier build of this run compiles; this one's are added.
     """
@@ -132,7 +132,7 @@ def _running(
     stdout: int = subprocess.DEVNULL,
     settings: Mapping[str, str] | None = None,
 ) -> Iterator[subprocess.Popen[str]]:
-    """Start a process in its own group, which ends with the block."""
+    """Start a process in its own process group, which ends with the `with` block."""
     log.debug("run %s in %s", command, build.source)
     env = {**toolchain.environment(build.arch), "GOOS": build.system, **(settings or {})}
     process = subprocess.Popen(

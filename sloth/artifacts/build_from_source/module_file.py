@@ -1,4 +1,4 @@
-"""The module files of a folder: `go.mod`, and others that share their libraries with a version of Kubernetes.
+"""Lists a directory's Go module files: `go.mod`, and alternatives that share their libraries with a Kubernetes version.
 
 `kubernetes-1.37.mod` is for builds beside the folder `kubernetes-1.37`, so that Go compiles client-go once.
 `go.mod` stays as it is, because locks pin what it builds.
@@ -13,7 +13,7 @@ DEFAULT = "go.mod"
 
 
 def list_module_files(folder: Path, other_folders: Collection[str] = ()) -> list[str]:
-    """Return the names of the module files, the best for a build beside `other_folders` first."""
+    """Return the names of the module files, starting with the best match for a build together with `other_folders`."""
     others = sorted(path for path in folder.glob("*.mod") if path.name != DEFAULT)
     matching = [path.name for path in others if path.stem in other_folders]
     remaining = [path.name for path in others if path.stem not in other_folders]

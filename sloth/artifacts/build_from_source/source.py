@@ -31,7 +31,7 @@ _REVISION = 2  # raised when this module makes other bytes of the same sources
 
 
 class GoBuilder:
-    """Builds needs from their module folders, by default below `sources`, into a store, with one toolchain.
+    """Builds artifacts from their Go module directories, by default below `sources`, into a store, with one toolchain.
 
     `meanwhile` are jobs that mostly wait for the network and run next to the compiler. `http` and `registries` are for
     the files of addons. `other_folders` are the module folders of the whole cluster, and `pinned_recipes` those of its lock:
@@ -62,7 +62,10 @@ class GoBuilder:
         self._pinned_recipes = pinned_recipes
 
     def build(self, needs: Sequence[Need], why: str = "") -> list[tuple[Artifact, Stored]]:
-        """Return all needs in order; builds only what the store lacks. `why` is shown with the estimate. Raises MachinesError."""
+        """Return the artifacts for `needs` in order, and build only those that the store lacks.
+
+        `why` is shown with the time estimate. Raises MachinesError.
+        """
         programs = [need for need in needs if not _without_program(need)]
         toolchain = find_toolchain([self._folder(need) for need in programs]) if programs else None
         # Files of addons cannot be built. If one cannot be downloaded either, say so before minutes of compiling.
@@ -80,7 +83,10 @@ class GoBuilder:
         ]
 
     def _choose_module_file(self, need: Need, toolchain: Toolchain) -> str:
-        """Prefer the module file that the lock pins, then one that was built here: a cluster may be running its program."""
+        """Choose the module file: the pinned file first, then a file that was already built on this machine.
+
+        A cluster may be running the program from that build.
+        """
         names = list_module_files(self._folder(need), self._other_folders)
         if len(names) == 1:
             return names[0]
@@ -105,7 +111,7 @@ class GoBuilder:
         return binaries
 
     def recipes(self, need: Need) -> set[str]:
-        """Return every recipe by which this sloth can build the need."""
+        """Return the digest of every recipe with which this version of sloth can build the artifact."""
         names = [DEFAULT] if _without_program(need) else list_module_files(self._folder(need))
         return {self.recipe(need, name) for name in names}
 
@@ -147,7 +153,7 @@ class GoBuilder:
         return built
 
     def _costs(self, needs: Sequence[Need]) -> Mapping[str, float]:
-        """Measured CPU seconds of each module folder after the previous ones (docs/benchmarks.md)."""
+        """Read the measured CPU seconds of each module directory when built after the previous ones (docs/benchmarks.md)."""
         paths = sorted({self._folder(need).parent / "costs.json" for need in needs})
         return {name: cost for path in paths if path.is_file() for name, cost in json.loads(path.read_text("utf-8")).items()}
 
@@ -174,7 +180,7 @@ class GoBuilder:
         return Variant(need=need, origin="source", arch=self._arch)
 
     def _image(self, variant: Variant, binary: Stored | None) -> Stored:
-        """An image of the program, of Debian packages, or of both."""
+        """Return an image that contains the program, Debian packages, or both. Packs the image if the store lacks it."""
         need = variant.need
         base = [self._layer(need.packages)] if need.packages else []
         program = binary.sha256 if binary else ""
@@ -194,7 +200,7 @@ class GoBuilder:
         return blob
 
     def _layer(self, packages: Sequence[str]) -> Stored:
-        """The layer of these Debian packages. It stays in the store, so that the image does not change."""
+        """Return the layer with these Debian packages. The layer stays in the store, so that the image does not change."""
         key = _key(_REVISION, "debian", list(packages), self._arch)
         with self._store.alone(f"layer-{key[:16]}"):
             known = self._store.recall(key)
@@ -210,12 +216,15 @@ class GoBuilder:
 
 
 def _batch(need: Need) -> tuple[bool, str, str, str, bool]:
-    """Needs with the same key are built by one command. Addons come last: Kubernetes has then compiled what they share."""
+    """Return the key that groups artifacts into one `go build`.
+
+    Addons sort last, because the build of Kubernetes has by then compiled the shared packages.
+    """
     return Path(need.source).is_absolute(), need.source, need.tags, need.ldflags, is_test(need.package)
 
 
 def require_recipes(needs: Sequence[Need], sources: Path) -> None:
-    """Raise MachinesError if one of the needs cannot be built."""
+    """Raise MachinesError if one of the artifacts cannot be built from source."""
     for need in needs:
         if not _without_program(need):
             _find_folder(need, sources)
@@ -233,12 +242,12 @@ def _find_folder(need: Need, sources: Path) -> Path:
 
 
 def _without_program(need: Need) -> bool:
-    """Whether nothing has to be compiled for it: an image of packages alone, or a file."""
+    """Return whether the artifact needs no compilation: it is a file, or an image that has only packages."""
     return need.kind == "file" or (bool(need.packages) and not need.package)
 
 
 def _bare(need: Need) -> Need:
-    """The program of a need: an image and a binary of the same package are built once."""
+    """Reduce a Need to its program, so that an image and a binary of the same Go package are built only once."""
     return Need(
         name=need.name,
         version=need.version,

@@ -44,7 +44,7 @@ class Toolchain:
     version: str  # `go1.26.8`
 
     def environment(self, arch: str) -> dict[str, str]:
-        """Environment of every run: static binaries, modules verified by go.sum, no toolchain downloads."""
+        """Return the environment for `go`: static binaries, modules verified by go.sum, and no toolchain downloads."""
         kept = {key: value for key, value in os.environ.items() if key not in _DROPPED}
         return {**_memory(), **kept, **_pairs(_FIXED), "GOARCH": arch}
 

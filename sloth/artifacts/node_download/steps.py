@@ -1,4 +1,4 @@
-"""The steps by which a node downloads a pinned file, one for each server that may have it."""
+"""Builds the steps with which a node downloads a pinned file, one step for each server that may have the file."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def list_sources(upload: Upload, artifact: Artifact, spec: ClusterSpec) -> list[
 
 
 def probe_step(upload: Upload, servers: Iterable[str], spec: ClusterSpec) -> Do:
-    """Return a step that, if the node lacks the file, prints which servers answer and stops the batch."""
+    """Return a step that, if the node lacks the file, prints which servers respond and stops the batch."""
     return _step(upload, f"{join(['probe_servers', *servers])}; exit {SERVER_UNUSABLE}", _proxy_variables(spec))
 
 
@@ -95,7 +95,10 @@ def _proxy_variables(spec: ClusterSpec) -> dict[str, Secret]:
 
 
 def _login_variables(spec: ClusterSpec, endpoint: Endpoint) -> dict[str, Secret]:
-    """Only the spec's logins, which every node has anyway. Those of `docker login` stay on this machine."""
+    """Return the variable with the registry's login, if the spec has one. Every node has the spec's logins anyway.
+
+    Logins from `docker login` stay on this machine.
+    """
     for host, login in spec.kubernetes.logins.items():
         if registry_name(host) == endpoint.name:
             pair = f"{login.username}:{login.password.value.reveal()}"

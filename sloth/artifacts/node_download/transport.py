@@ -1,4 +1,4 @@
-"""A transport that lets each node download the files of `Upload` steps, and uploads those that it cannot get.
+"""A transport that lets each node download the files of `Upload` steps, and uploads the files that a node cannot download.
 
 Phases and stamps see the same steps either way, so the choice is made anew for each node in each run.
 """
@@ -36,7 +36,7 @@ FetchLocally = Callable[[Sequence[Artifact]], Sequence[Stored]]  # gets these fi
 
 @dataclass
 class _Reach:
-    """What a run has learnt about one node. It outlasts a lost connection."""
+    """The servers and files that one node can reach, as learned during a run. The data outlasts a lost connection."""
 
     answered: dict[str, bool] = field(default_factory=dict)  # by server: whether it answered the probe
     unusable: set[str] = field(default_factory=set)  # servers
@@ -45,7 +45,7 @@ class _Reach:
 
     @property
     def is_offline(self) -> bool:
-        """Whether several servers were probed and none answered. Further ones would only cost another timeout."""
+        """Whether several servers were probed and none responded. Probing more would only cost another timeout."""
         return len(self.answered) > 1 and not any(self.answered.values())
 
 
@@ -101,7 +101,7 @@ class _DownloadingSession:
         self.real.close()
 
     def _translate(self, step: Step, unprobed: Sequence[str]) -> Step:
-        """Return what is sent in the place of a step."""
+        """Return the step to send instead of `step`: a download, a probe, a stop, or an upload of a local copy."""
         if not isinstance(step, Upload) or not step.download:
             return step
         if copy := self.reach.local_copies.get(step.download):
@@ -126,7 +126,7 @@ class _DownloadingSession:
         return sorted(servers - self.reach.answered.keys())
 
     def _prepare_next_attempt(self, upload: Upload, artifact: Artifact, result: Result, rest: Sequence[Step]) -> bool:
-        """Learn from the step that stopped the batch. Returns false if its failure is final."""
+        """Record why a step stopped the batch, and prepare another attempt. Return False if the failure is final."""
         if artifact in self.reach.local_copies or result.exit not in (FILE_REFUSED, SERVER_UNUSABLE, _TIMED_OUT):
             return False
         source = self._choose_source(upload, artifact)
@@ -154,7 +154,7 @@ class _DownloadingSession:
             self.note(Activity(f"cannot reach {hosts} ({next(iter(problems.values()))}); uploading what no other server has"))
 
     def _fetch_absent_files(self, rest: Sequence[Step]) -> None:
-        """Get the first step's file onto this machine, and with it the later ones that the node lacks and cannot download."""
+        """Download the first step's file to this machine, with the later files that the node lacks and cannot download."""
         first, *later = _list_downloads(rest)
         later = [pair for pair in later if pair[1] not in self.reach.local_copies and not self._choose_source(*pair)]
         answers = self.real.run([upload_check(upload) for upload, _ in later]) if later else []

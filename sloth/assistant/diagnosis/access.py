@@ -1,4 +1,7 @@
-"""Why a ServiceAccount may not do something. The API server's access review is the proof; its bindings say why."""
+"""Diagnoses why a ServiceAccount lacks a permission.
+
+The API server's access review is the proof; the bindings give the reason.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ _UNKNOWN_NEED = "which right it needs is not known"
 
 @dataclass(frozen=True)
 class Right:
-    """`resource` may have a subresource, as in `pods/log`. Without `namespace` it is for the whole cluster."""
+    """An RBAC permission. `resource` may have a subresource, as in `pods/log`. An empty `namespace` means the whole cluster."""
 
     verb: str
     group: str
@@ -47,7 +50,7 @@ async def review_right(client: AsyncClient, home: str, account: str, right: Righ
 
 
 async def is_allowed(reader: Reader, home: str, account: str, right: Right) -> bool | None:
-    """None if the user may not ask about others."""
+    """Return whether the ServiceAccount has the permission, or None if the user may not review the access of others."""
     what = f"the permissions of ServiceAccount {home}/{account}"
     try:
         status = await reader.once((what, right), lambda: review_right(reader.client, home, account, right))
@@ -59,7 +62,7 @@ async def is_allowed(reader: Reader, home: str, account: str, right: Right) -> b
 
 
 async def describe_bindings(reader: Reader, home: str, account: str) -> tuple[Evidence, ...]:
-    """Say what the account's roles grant, and which bindings miss it."""
+    """Describe the permissions that the account's roles grant, and the faulty bindings that seem meant for the account."""
     grants, flaws = await _read_bindings(reader, home, account)
     return quote("spec", *[*flaws, *grants][:5]) or quote("spec", f"no binding that you may read names {account}")
 
@@ -85,7 +88,7 @@ async def examine_binding(reader: Reader, binding: Object) -> list[Cause]:
 
 
 async def check_account(reader: Reader, item: Object, account: str) -> list[Cause]:
-    """Review the right that the question names, or else look for broken bindings. `item` is the account or its workload."""
+    """Review the permission that the question names, or else look for broken bindings. `item` is the account or its workload."""
     home = item["metadata"]["namespace"]
     for right in await _find_asked_rights(reader, home):
         if await is_allowed(reader, home, account, right) is False:
@@ -120,7 +123,7 @@ async def _find_asked_rights(reader: Reader, home: str) -> list[Right]:
 
 
 async def _read_bindings(reader: Reader, home: str, account: str) -> tuple[list[str], list[str]]:
-    """Return what is granted, and the flaws of bindings that seem meant for the account."""
+    """Return descriptions of the account's permissions, and of the flaws in bindings that seem meant for the account."""
     grants, flaws = [], []
     for binding in (*await reader.list("rolebindings", home), *await reader.list("clusterrolebindings")):
         label, reference = f"{binding['kind']} {binding['metadata']['name']}", binding["roleRef"]

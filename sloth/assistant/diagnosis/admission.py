@@ -1,4 +1,7 @@
-"""Why the API server refuses a workload's pods. The texts: kubernetes, plugin/pkg/admission and apiserver/pkg/admission."""
+"""Diagnoses why the API server refuses a workload's pods.
+
+The matched messages are from plugin/pkg/admission and apiserver/pkg/admission in Kubernetes.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _RESTRICTED = {"allowPrivilegeEscalation != false", "unrestricted capabilities",
 
 
 async def explain_refusal(case: Case, message: str, missing: int) -> Cause:
-    """`missing`: how many pods it lacks."""
+    """Return the cause for a message with which the API server refused a pod. `missing` is the number of missing pods."""
     evidence = quote("event", message)
     if found := re.search(r"exceeded quota: ([^,]+), requested: (\S+),", message):
         return await _explain_quota(case, found[1], dict(x.split("=") for x in found[2].split(",")), missing, evidence)
@@ -85,7 +88,10 @@ def _explain_range(case: Case, message: str, evidence: Sequence[Evidence]) -> Ca
 
 
 def _explain_security(case: Case, level: str, violations: str, evidence: Sequence[Evidence]) -> Cause:
-    """A mend only adds what is missing: privileges that a pod asks for, it probably needs."""
+    """Explain a violation of the Pod Security level.
+
+    The fix only adds missing settings, because a pod probably needs the privileges that it requests.
+    """
     broken = {each.strip(", ") for each in re.split(r"\(.*?\)(?=,|$)", violations)} - {""}
 
     def restrict(spec: dict[str, Any]) -> None:
@@ -102,7 +108,7 @@ def _explain_security(case: Case, level: str, violations: str, evidence: Sequenc
 
 
 async def examine_webhooks(reader: Reader, configuration: Object) -> list[Cause]:
-    """Those that fail closed, and whose Service is missing or sick."""
+    """Diagnose the configuration's webhooks that fail closed, and whose Service is missing or unhealthy."""
     hooks = parts(configuration, "webhooks")
     services = [part(each["clientConfig"], "service") for each in hooks if each.get("failurePolicy") != "Ignore"]
     targets = {Target("services", each["namespace"], each["name"]) for each in services if each}

@@ -1,4 +1,4 @@
-"""Brings the verdict on an application into a diagnosis. The verdict decides what is wrong, and the diagnosis adds why."""
+"""Merges an application's health verdict into a diagnosis. The verdict decides what is wrong, and the diagnosis adds why."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ async def examine_applications(reader: Reader, items: Sequence[Object]) -> list[
 
 
 def locate(part: Part) -> Target:
-    """Return the part as the object of a question."""
+    """Convert an application's part into a Target that can be diagnosed."""
     resource = find_builtin(part.kind)
     return Target(resource.full_name if resource else part.kind, part.namespace, part.name)
 
 
 def list_well_parts(verdicts: Sequence[Verdict]) -> set[str]:
-    """Name the workloads that a verdict has judged and has found no fault with."""
+    """Return the names of the workloads that a verdict has evaluated and found healthy."""
     known = [verdict for verdict in verdicts if verdict.severity != "unknown"]
     ill = {part for verdict in verdicts for fault in verdict.faults for part in (fault.about, *fault.affects)}
     return {str(part) for verdict in known for part in verdict.parts if part not in ill}
@@ -68,7 +68,11 @@ def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_ro
 
 
 def _is_overruled(cause: Cause) -> bool:
-    """The verdict has judged the logs, so a line of a running container is no further fault. A crash may be newer than it."""
+    """Return whether a healthy verdict overrules this cause.
+
+    The verdict has evaluated the logs, so a log line of a running container is no further fault. A crash may be newer than the
+    verdict.
+    """
     is_logged = (
         cause.code != "crash" and bool(cause.evidence) and all(fact.source in ("log", "effect") for fact in cause.evidence)
     )
@@ -76,7 +80,7 @@ def _is_overruled(cause: Cause) -> bool:
 
 
 def _subordinate(causes: Sequence[Cause], verdict: Verdict) -> list[Cause]:
-    """Let no cause in the objects of a faulty application be worse than its verdict, or repeat that a part is missing."""
+    """Cap the severity of a faulty application's causes at its verdict. Drop causes that only repeat that a part is missing."""
     if verdict.severity not in ("warning", "critical"):
         return list(causes)
     own = {*map(str, verdict.parts), *(str(Part(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}

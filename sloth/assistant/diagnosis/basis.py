@@ -1,4 +1,4 @@
-"""What a verdict without a cause rests on: why health is not known, or how much `healthy` says."""
+"""Explains a diagnosis that found no cause: why the health is unknown, or which evidence supports `healthy`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ UNREADY_PODS = "not all pods are ready"
 
 
 async def find_reservation(reader: Reader, facts: Facts, *, only_warns: bool = False) -> str:
-    """Return what was seen that is no cause, and yet forbids the word healthy. Empty if there is nothing."""
+    """Describe an observation that is not a cause but rules out the result `healthy`. Return "" if there is none."""
     if reader.surveyed:
         pods = list_live(await reader.list("pods", reader.surveyed))
         if any(judge(pod)[0] != "good" for pod in pods):
@@ -43,7 +43,10 @@ async def find_reservation(reader: Reader, facts: Facts, *, only_warns: bool = F
 
 
 def _doubt_logs(reader: Reader, facts: Facts, *, only_warns: bool) -> str:
-    """Say why the logs leave the verdict open. Healthy programs log errors too, so an application's verdict outweighs them."""
+    """Return why the logs leave the health uncertain.
+
+    Healthy programs log errors too, so an application's verdict outweighs the logs.
+    """
     errors = [error for error in facts.errors if error.standing == "current"]
     if not reader.complaint.reports_trouble:
         errors = [error for error in errors if not has_warning_level(error.text)]
@@ -55,7 +58,7 @@ def _doubt_logs(reader: Reader, facts: Facts, *, only_warns: bool) -> str:
 
 
 async def describe_basis(reader: Reader, facts: Facts) -> str:
-    """Say in a sentence what the verdict `healthy` rests on."""
+    """Describe in one sentence the evidence for the result `healthy`."""
     if reader.surveyed:
         idle = _list_idle(reader)
         unjudged = f"Not evaluated, because idle: {name_some(idle, 'workloads')}." if idle else ""

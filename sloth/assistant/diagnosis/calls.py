@@ -1,4 +1,4 @@
-"""Why a pod cannot call a Service: the name, the port, a policy, DNS, or what is behind the Service."""
+"""Diagnoses why a pod cannot call a Service: the name, the port, a NetworkPolicy, DNS, or the Service's pods."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _IN_CLUSTER = re.compile(r"([a-z0-9-]+)(?:\.([a-z0-9-]+)(\.svc(?:\..*)?)?)?")
 
 
 async def explain_failed_call(case: Case, line: str, evidence: Sequence[Evidence]) -> Cause | None:
-    """None unless the line tells of a call that failed."""
+    """Return the cause of the failed call that a log line reports, or None if the line reports no failed call."""
     unresolved, unanswered = bool(_UNRESOLVED.search(line)), bool(is_unanswered(line))
     services = await list_services(case) if unresolved or unanswered or is_error(line) else None
     if services is None:
@@ -60,12 +60,12 @@ async def explain_failed_call(case: Case, line: str, evidence: Sequence[Evidence
 
 
 def tells_of_call(case: Case, line: str, service: Object) -> bool:
-    """Whether a line says that a call to this Service got no answer."""
+    """Return whether a log line says that a call to this Service got no response."""
     return bool(is_unanswered(line) and _find_called(case, line, [service]))
 
 
 async def list_services(case: Case) -> list[Object] | None:
-    """Return all Services, or those of the pod's namespace for a user who may list no more."""
+    """Return all Services, or only those in the pod's namespace if the user may not list all namespaces."""
     services = await case.reader.try_list("services")
     return services if services is not None else await case.reader.try_list("services", case.namespace)
 
@@ -127,7 +127,7 @@ def check_resolver(case: Case) -> Cause | None:
 
 
 async def check_call(case: Case, service: Object, port: int | None) -> list[Cause]:
-    """What stands between the pod and a Service. Without `port`, one open port is enough."""
+    """Return the causes that keep the pod from reaching a Service. Without `port`, one open port is enough."""
     for alias in parts(case.spec, "hostAliases"):
         is_elsewhere = alias.get("ip") != service["spec"].get("clusterIP")
         if is_elsewhere and any(find_service(case, host, [service]) for host in alias.get("hostnames") or ()):
@@ -175,7 +175,7 @@ def _find_called(
 
 
 async def explain_name(case: Case, host: str, services: Sequence[Object], evidence: Sequence[Evidence]) -> Cause | None:
-    """None for a name outside the cluster."""
+    """Return the cause for a call to a host name that no Service has, or None if the name is outside the cluster."""
     name = _IN_CLUSTER.fullmatch(host.rstrip("."))
     places = {each["metadata"]["namespace"] for each in services}
     if name is None or host == "localhost" or (name[2] and not name[3] and name[2] not in places):

@@ -1,4 +1,4 @@
-"""A pod under examination, with the workload that a mend has to change."""
+"""Defines Case, a pod under diagnosis with the workload that a fix must change, and helpers that build causes and patches."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _TEMPLATES = {"CronJob": ("spec", "jobTemplate", "spec", "template"), "Pod": ()}
 
 @dataclass(frozen=True)
 class Fix:
-    """`edit` changes a pod's spec in place."""
+    """A proposed change of a pod's spec. `edit` modifies the spec in place."""
 
     title: str
     edit: Callable[[dict[str, Any]], object]
@@ -38,7 +38,10 @@ class Fix:
 
 @dataclass(frozen=True)
 class Case:
-    """`pod` is the owner's template where no pod could be created. `events` are newest first. `name` is a container's."""
+    """A pod under diagnosis, with its owning workload. `pod` is the owner's template if no pod could be created.
+
+    `events` are ordered newest first. `name` is the name of a container.
+    """
 
     reader: Reader
     owner: Object
@@ -56,7 +59,7 @@ class Case:
 
     @property
     def label(self) -> str:
-        """`shop/web`."""
+        """The owner's namespace and name, such as `shop/web`."""
         return f"{self.namespace}/{self.owner['metadata']['name']}"
 
     @property
@@ -65,12 +68,12 @@ class Case:
 
     @property
     def status(self) -> Map:
-        """The container's."""
+        """The status of the container."""
         return find_named(list_statuses(self.pod), self.name)
 
     @property
     def who(self) -> str:
-        """`container app` or `init container app`."""
+        """The container's name for messages, such as `container app` or `init container app`."""
         return f"{'init ' if find_named(self.spec.get('initContainers') or (), self.name) else ''}container {self.name}"
 
     def conclude(
@@ -86,11 +89,14 @@ class Case:
         return replace(cause, fix=mend, advice=cause.advice if mend else advice)
 
     def fix_container(self, title: str, values: Map) -> Fix:
-        """`values` are merged into the container; None deletes."""
+        """Return a Fix that merges `values` into the container. A value of None deletes its key."""
         return Fix(title, lambda spec: merge(find_named(list_containers(spec), self.name), values))
 
     def list_stuck_pod(self) -> list[Change]:
-        """A StatefulSet does not replace a pod that never got ready (kubernetes.io, "StatefulSets", Forced rollback)."""
+        """Return the change that deletes the pod if it belongs to a StatefulSet.
+
+        A StatefulSet does not replace a pod that never became ready (kubernetes.io, "StatefulSets", Forced rollback).
+        """
         name = text(part(self.pod, "metadata"), "name")
         stuck = self.owner["kind"] == "StatefulSet" and name
         return [DeleteObject(kind="pods", name=name, namespace=self.namespace)] if stuck else []
@@ -110,13 +116,13 @@ class Case:
 
 
 def conclude(item: Map, code: str, summary: str, evidence: Sequence[Evidence] = (), **more: Any) -> Cause:
-    """A cause that lies in this object."""
+    """Return a Cause whose subject is this object."""
     more.setdefault("doubt", DOUBTS.get(code, ""))
     return Cause(code=code, subject=str(refer(item)), summary=summary, evidence=tuple(evidence), **more)
 
 
 def suspect(item: Map, code: str, summary: str, doubt: str, evidence: Sequence[Evidence] = (), **more: Any) -> Cause:
-    """Return a possible cause in an object that Kubernetes may have as healthy."""
+    """Return a possible cause in an object that Kubernetes may report as healthy."""
     return conclude(item, code, summary, evidence, doubt=doubt, weight="suspicion", severity=Severity.WARNING, **more)
 
 
@@ -133,19 +139,19 @@ def build_patch(item: Map, patch: Map, **more: Any) -> PatchObject:
 
 
 def mend_object(item: Map, title: str, patch: Map) -> Mend:
-    """By a merge patch."""
+    """Return a fix that changes the object with a merge patch."""
     return Mend(title=title, changes=(build_patch(item, patch),))
 
 
 def get_template(owner: Map) -> Map:
-    """The pod template of a workload; of a pod, itself."""
+    """Return the pod template of a workload, or the object itself if it is a pod."""
     for key in _TEMPLATES.get(text(owner, "kind"), ("spec", "template")):
         owner = part(owner, key)
     return owner
 
 
 async def find_owner(reader: Reader, item: Object) -> Object:
-    """The highest workload above a pod that can be read, or the pod itself."""
+    """Return the topmost readable workload that owns the pod, or the pod itself."""
     while (above := controller(item)) and above.get("apiVersion") in ("apps/v1", "batch/v1"):
         found = await reader.get(refer({**above, "metadata": above}).kind, item["metadata"]["namespace"], above["name"])
         if found is None or found["kind"] == item["kind"] or item["kind"] in ("Deployment", "CronJob"):
@@ -155,7 +161,7 @@ async def find_owner(reader: Reader, item: Object) -> Object:
 
 
 def merge(target: Any, values: Map) -> None:
-    """As a merge patch does, in place."""
+    """Merge `values` into `target` in place, as a JSON merge patch does."""
     for key, value in values.items():
         if isinstance(value, dict):
             merge(target.setdefault(key, {}), value)
@@ -183,6 +189,6 @@ def _diff(before: Map, after: Map) -> dict[str, Any]:
 
 
 def _is_mutable(patch: Map) -> bool:
-    """kubernetes.io, "Pods", Pod update and replacement."""
+    """Return whether the patch changes only mutable fields of a pod (kubernetes.io, "Pods", Pod update and replacement)."""
     others = patch.keys() - {"containers", "initContainers", "tolerations", "schedulingGates"}
     return not others and all(each.keys() == {"name", "image"} for each in list_containers(patch))

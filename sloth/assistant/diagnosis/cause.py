@@ -19,7 +19,7 @@ Weight = Literal["fault", "choice", "suspicion", "passing"]
 
 @dataclass(frozen=True, kw_only=True)
 class Cause(Finding):
-    """A finding with its place in a diagnosis. `summary` and `advice` quote no log and no `env` value; only evidence does.
+    """A finding of a diagnosis. Only the evidence may quote a log or an `env` value; `summary` and `advice` never do.
 
     `leads` are where to look further: a cause that is found there takes the place of this one.
     """

@@ -1,4 +1,4 @@
-"""Whether a cause is proved or possible, and the one place that keeps a possible cause from becoming a plan."""
+"""Lists the reasons why a cause is only possible and not proven, and keeps the fix of such a cause from becoming a plan."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether the certificate of an Ingress is valid today, and for its hosts."""
+"""Checks that the certificate of an Ingress has not expired, and covers the hosts of the Ingress."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.kube.workloads.view import Map, part, text
 
 
 async def check_certificate(reader: Reader, ingress: Object, entry: Map) -> list[Cause]:
-    """`entry` is an item of the Ingress's `tls`."""
+    """Check that a certificate has not expired and covers its hosts. `entry` is an item of the Ingress's `tls`."""
     from cryptography import x509  # slow to import, and most questions do without
 
     name = text(entry, "secretName")

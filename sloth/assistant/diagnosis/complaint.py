@@ -1,4 +1,4 @@
-"""What the user's own sentence says about the trouble. It chooses what else is checked, and never proves anything."""
+"""Classifies the user's own description of the problem. The description selects further checks, and never proves anything."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _CLAIM = r"why|how come|not\b|no\b|never|keeps?\b"
 
 @dataclass(frozen=True)
 class Complaint:
-    """`text` is empty where a program asks."""
+    """The user's description of the problem. `text` is empty if a program asks."""
 
     text: str = ""
 
@@ -40,7 +40,10 @@ class Complaint:
 
     @cached_property
     def names_symptom(self) -> bool:
-        """Whether it tells of trouble that no state can disprove. A sentence that the grammar does not know counts as such."""
+        """Whether the text reports a symptom that no object's status can disprove.
+
+        A sentence that the grammar does not know counts as such a report.
+        """
         if not self.text:
             return False
         request, plain = self._request, simplify(self.text).lower()
@@ -94,6 +97,6 @@ class Complaint:
         return self._has(r"drain|evict")
 
     def _has(self, pattern: str) -> bool:
-        """Names such as `slow/web` and `call-center` say nothing about the trouble."""
+        """Return whether the text matches `pattern`. Ignores names such as `slow/web`, which say nothing about the problem."""
         prose = " ".join(word for word in self.text.split() if "/" not in word and "-" not in word)
         return bool(re.search(rf"\b(?:{pattern})", prose, re.IGNORECASE))

@@ -1,4 +1,4 @@
-"""Why a container does not start, or ends again and again."""
+"""Diagnoses why a container does not start, or exits repeatedly."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _KILLED, _NOT_EXECUTABLE, _NOT_FOUND, _NOT_STARTED = 137, 126, 127, 128
 
 
 async def explain_start(case: Case, symptom: Symptom) -> Cause:
-    """The kubelet or the runtime refuses to create or start it."""
+    """Return the cause for a container that the kubelet or the runtime refuses to create or start."""
     message, evidence = symptom.detail, quote("status", symptom.detail)
     if found := await explain_reference(case, message, "status"):
         return found
@@ -45,7 +45,7 @@ async def explain_start(case: Case, symptom: Symptom) -> Cause:
 
 
 async def _explain_runtime(case: Case, message: str) -> Cause | None:
-    """By the words of runc and crun."""
+    """Return the cause for an error message of runc or crun, or None if the message is unknown."""
     evidence = quote("status", message)
     if "OOM-killed" in message or "memory limit too low" in message:
         return await _explain_memory(case, message)
@@ -64,7 +64,7 @@ async def _explain_runtime(case: Case, message: str) -> Cause | None:
 
 
 async def explain_crash(case: Case) -> Cause:
-    """It has ended with a failure, or ends again and again."""
+    """Return the cause for a container that has exited with a failure, or that exits repeatedly."""
     current = part(part(case.status, "state"), "terminated")
     ended = current or part(part(case.status, "lastState"), "terminated")
     code, restarts = number(ended, "exitCode"), number(case.status, "restartCount")
@@ -112,7 +112,10 @@ async def explain_crash(case: Case) -> Cause:
 
 
 def explain_tiny_limit(case: Case, evidence: Sequence[Evidence]) -> Cause | None:
-    """`64m` is 0.064 bytes. What fails then, a mount, the sandbox or the start, does not speak of memory."""
+    """Find a memory limit with a wrong unit, such as `64m`, which is 0.064 bytes.
+
+    The resulting error of a mount, the sandbox or the start does not mention memory.
+    """
     for container in (*parts(case.spec, "initContainers"), *parts(case.spec, "containers")):
         written = _get_memory_limit(container)
         if written and 0 < quantity(written) < _LEAST_LIMIT:

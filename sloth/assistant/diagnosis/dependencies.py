@@ -1,4 +1,4 @@
-"""Checks the calls that a container's variables or the question name, also where no log tells of a failure."""
+"""Checks the Services that a container's variables or the question name, even if no log reports a failed call."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _MOST_CALLS = 8
 
 
 async def check_dependencies(case: Case, errors: Sequence[str]) -> list[Cause]:
-    """`errors` are the container's current error lines."""
+    """Check the Services that the container is configured to call. `errors` are the container's current error lines."""
     addresses, complaint = await _list_addresses(case), case.reader.complaint
     services = await list_services(case) if addresses or complaint.is_about_calls else []
     found = [await check_dns_policy(case), check_resolver(case)] if services else []
@@ -52,7 +52,7 @@ async def check_dependencies(case: Case, errors: Sequence[str]) -> list[Cause]:
 
 
 async def _list_addresses(case: Case) -> list[tuple[str, str, int | None]]:
-    """Return variable, host and port. DB_HOST has its port in DB_PORT."""
+    """Return the variable, host and port of each address in the environment. The port of DB_HOST is read from DB_PORT."""
     variables, addresses = await read_variables(case), []
     for name, value in variables.items():
         found = _HOST.fullmatch(value[:500])

@@ -7,7 +7,7 @@ from sloth.kube.workloads.view import Map, part, parts, text
 
 
 async def read_variables(case: Case) -> dict[str, str]:
-    """Return the variables from `env` and from ConfigMaps. Those from other sources have an empty value."""
+    """Return the variables from `env` and from ConfigMaps. Variables from other sources have an empty value."""
     variables: dict[str, str] = {}
     for source in parts(case.container, "envFrom"):
         data = await _read_data(case, part(source, "configMapRef"))

@@ -1,4 +1,4 @@
-"""Chooses the events that can explain a state. Events are kept for an hour, so many are about something that is over."""
+"""Selects the events that can explain a state. Events are kept for an hour, so many describe a problem that has ended."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def select_at_end(events: Sequence[Object], pod: Map, ended: Map) -> list[Object
 
 
 def select_while_unready(events: Sequence[Object], pod: Map, running: Map) -> list[Object]:
-    """Select the events of a container's present run, since its pod was last ready. `running` is its state."""
+    """Select the events of a container's current run since its pod was last ready. `running` is the container's state."""
     unready = _read_time(conditions(pod).get("Ready", {}).get("lastTransitionTime"), 0)
     return _select_between(events, max(_read_time(running.get("startedAt"), 0), unready - _DELAY), _NEVER)
 
@@ -45,7 +45,7 @@ def are_throttled(events: Sequence[Object]) -> bool:
 
 
 def _select_between(events: Sequence[Object], start: float, end: float) -> list[Object]:
-    """Select by overlap, because a repeated event tells only its first and last time."""
+    """Select the events that overlap a time range, because a repeated event records only its first and last time."""
 
     def overlaps(event: Object) -> bool:
         first = event.get("firstTimestamp") or event.get("eventTime") or last_seen(event)

@@ -1,4 +1,4 @@
-"""A diagnosis as an answer: causes, evidence, and each mend as a plan."""
+"""Runs a diagnosis and returns it as an answer: the causes, the evidence, and a plan for each fix."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _PORT = re.compile(r"(?:\s+(?:on|at|over|via)?\s*port\s+|\s+on\s+|:)(\d{1,5})\s*
 
 
 class _Asking:
-    """Words are resolved only once the API is known to answer."""
+    """Resolves the words of a question to objects. Words are resolved only after the API server is known to respond."""
 
     def __init__(self, scope: Scope) -> None:
         self.scope, self.subject = scope, "the cluster"
@@ -69,7 +69,10 @@ class _Asking:
 
 
 async def _find_any(scope: Scope, words: str) -> Target:
-    """Prefer an Ingress's host or the exact name of a rarer kind to a guess among the usual ones. Raises SlothError."""
+    """Resolve words to an object.
+
+    An Ingress's host or the exact name of a rarer kind takes precedence over a guess among the usual kinds. Raises SlothError.
+    """
     try:
         usual = await find_target(scope, words)
     except UsageError as error:
@@ -91,7 +94,9 @@ async def _find_rare(scope: Scope, words: str) -> Target | None:
 
 
 async def explain(scope: Scope, target: Target | str | None, *, withhold: Collection[str] = (), complaint: str = "") -> Answer:
-    """`target` may be words: they are answered also while the API server is down. Raises SlothError.
+    """Diagnose an object, or the whole cluster. Raises SlothError.
+
+    `target` may be plain words, which are answered even while the API server is down.
 
     `withhold`: sources of evidence whose texts are left out. `complaint`: the user's own sentence, which chooses further checks.
     """
@@ -107,7 +112,7 @@ async def explain(scope: Scope, target: Target | str | None, *, withhold: Collec
 async def explain_reach(
     scope: Scope, source: str, destination: str, *, withhold: Collection[str] = (), complaint: str = ""
 ) -> Answer:
-    """Why one cannot call the other. `destination` may end with a port. Raises SlothError."""
+    """Diagnose why `source` cannot call `destination`, which may end with a port. Raises SlothError."""
     asking, port = _Asking(scope), _PORT.search(destination)
 
     async def start(reader: Reader) -> Start:
@@ -127,7 +132,7 @@ async def explain_reach(
 
 
 async def explain_drain(scope: Scope, node: str) -> Answer:
-    """What would hold up the drain of a node. Raises SlothError."""
+    """Diagnose what would block the drain of a node. Raises SlothError."""
     asking = _Asking(scope)
 
     async def start(reader: Reader) -> Start:
@@ -164,7 +169,7 @@ async def _answer(
 
 
 def _choose_mends(causes: Sequence[Cause]) -> list[Mend]:
-    """The plan of an operation costs a process and a look at all nodes."""
+    """Choose the fixes to plan. Few operations are chosen, because each plan costs a process and an inspection of all nodes."""
     mends: list[Mend] = []
     for mend in (each.fix for each in causes):
         if mend and mend not in mends:
@@ -174,7 +179,7 @@ def _choose_mends(causes: Sequence[Cause]) -> list[Mend]:
 
 
 async def _try_propose(scope: Scope, mend: Mend, seconds: float) -> Plan | str:
-    """The plan, or why there is none."""
+    """Return the plan for a fix, or the reason why planning failed."""
     try:
         async with asyncio.timeout(seconds):
             return await propose(scope, mend)

@@ -1,4 +1,4 @@
-"""The evidence that every answer has, whatever the rules conclude: error lines, warnings, and the last change."""
+"""Gathers the evidence that every answer has, whatever the rules conclude: error lines, warnings, and the last change."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Repeated:
 
 @dataclass(frozen=True)
 class Facts:
-    """The most telling errors and warnings come first."""
+    """The evidence that every diagnosis shows. The most relevant errors and warnings come first."""
 
     errors: Sequence[Repeated] = ()
     warnings: Sequence[Repeated] = ()
@@ -56,7 +56,7 @@ class Facts:
 
 
 async def gather_facts(reader: Reader) -> Facts:
-    """Gather them for all objects that the diagnosis has passed."""
+    """Gather the errors, warnings and last change of all objects that the diagnosis has examined."""
     items = [item for target, item in reader.examined.items() if reader.concerns(target)]
     workloads = [item for item in items if refer(item).kind in WITH_PODS]
     workloads.sort(key=lambda item: item is not reader.subject)
@@ -70,7 +70,10 @@ async def gather_facts(reader: Reader) -> Facts:
 
 
 async def _find_frequent_line(reader: Reader, item: Object) -> Repeated | None:
-    """Find the recent line that is repeated most, or else the newest. Only a person can tell a failure in unknown words."""
+    """Find the most repeated recent log line, or else the newest line.
+
+    Only a person can recognize a failure in unknown wording.
+    """
     logs: dict[str, list[DatedLine]] = defaultdict(list)
     for case in await _list_cases(reader, [item]):
         logs[_name_container(case)] += [line for line in (await sift_log(case)).current if line.text.strip()]
@@ -96,7 +99,7 @@ def _name_container(case: Case) -> str:
 
 
 def _count_lines(subject: str, lines: Sequence[DatedLine], standing: Standing) -> list[Repeated]:
-    """Count the lines that are alike, the most frequent first. They are not masked yet."""
+    """Group similar log lines and count them, the most frequent first. The lines are not masked yet."""
     ordered = sorted(lines, key=lambda line: -(line.age or 0))
     ages = dict(ordered)
     groups = group_errors([line.text for line in ordered], wanted=bool)
@@ -108,7 +111,7 @@ def _quote_line(line: Repeated) -> Repeated:
 
 
 async def _read_last_lines(reader: Reader, item: Object) -> list[str]:
-    """A program may say what it waits for without calling that an error."""
+    """Return the last log lines of a workload, because a program may log what it waits for without calling that an error."""
     for pod in await choose_pods(reader, item):
         status = find_named(list_started(pod), pod["spec"]["containers"][0]["name"]) or list_started(pod)[-1]
         log = await read_latest_log(reader, pod, status)
@@ -133,7 +136,7 @@ async def _gather_errors(reader: Reader, workloads: Sequence[Object]) -> list[Re
 
 
 async def _gather_warnings(reader: Reader, items: Sequence[Object], workloads: Sequence[Object]) -> list[Repeated]:
-    """The warnings of a workload's pods and ReplicaSets count as its own."""
+    """Gather the objects' recent warning events. The warnings of a workload's pods and ReplicaSets count for the workload."""
     subjects = {_identify(item): (str(refer(item)), item) for item in items}
     for item in workloads:
         subjects |= {_identify(pod): (str(refer(item)), pod) for pod in await list_pods_of(reader, item)}
@@ -156,7 +159,7 @@ async def _gather_warnings(reader: Reader, items: Sequence[Object], workloads: S
 
 
 def _is_current(reader: Reader, event: Object, item: Object) -> bool:
-    """Tell whether a warning's object is sick, or the warning has kept coming since the object got well."""
+    """Return whether the warning's object is unhealthy, or the warning has recurred since the object recovered."""
     if item["kind"] == "Pod" and is_replaced(item):
         return False
     if is_sick(judge(item, reader.now)[0]):

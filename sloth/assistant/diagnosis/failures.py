@@ -30,7 +30,7 @@ _SHOWN = 600  # a failure that was not seen again is dropped
 
 
 async def survey_failures(reader: Reader) -> list[Cause]:
-    """Count in the workloads that a look at a namespace or cluster has passed."""
+    """Find failures in the logs of the workloads that the inspection of a namespace or cluster has examined."""
     workloads = [
         item
         for target, item in reader.examined.items()
@@ -49,7 +49,7 @@ async def survey_failures(reader: Reader) -> list[Cause]:
 
 
 async def count_failures(reader: Reader, item: Object) -> list[Cause]:
-    """Count in one workload: in the logs that were read for it, and in those of further replicas."""
+    """Find failures in one workload's logs: the logs that were already read, and the logs of further replicas."""
     cases = await _list_cases(reader, item)
     for case in cases:
         if (case.namespace, case.pod["metadata"]["name"], case.name) in reader.logs_read:
@@ -60,7 +60,7 @@ async def count_failures(reader: Reader, item: Object) -> list[Cause]:
 
 
 async def _list_cases(reader: Reader, item: Object) -> list[Case]:
-    """List the containers that Kubernetes has as well. Other rules explain the rest."""
+    """List the containers that Kubernetes reports as healthy. Other rules explain the remaining containers."""
     return [
         Case(reader, item, pod, name=status["name"])
         for pod in await list_pods_of(reader, item)
@@ -84,12 +84,12 @@ def _get_count(case: Case) -> LogCount:
 
 
 def _measure_age(case: Case) -> float:
-    """Return the seconds since its log was last asked for."""
+    """Return the seconds since the container's log was last requested."""
     return case.reader.now.timestamp() - _get_count(case).at
 
 
 def _choose_cases(groups: Sequence[Sequence[Case]]) -> list[Case]:
-    """Order the logs that are due: some that failed, then one of each workload in turn, the longest unread first."""
+    """Order the logs that are due: first some with failures, then one per workload in rotation, the longest unread first."""
     ranked = []
     for group in groups:
         waited = min(map(_measure_age, group), default=0)
@@ -103,7 +103,7 @@ def _choose_cases(groups: Sequence[Sequence[Case]]) -> list[Case]:
 
 
 async def _sample_logs(reader: Reader, cases: Sequence[Case]) -> None:
-    """Read the end of each log, and more of the worst. One stack trace can fill the short read."""
+    """Read the end of each log, and a longer part of the worst logs, because one stack trace can fill the short read."""
     # A reader of its own keeps a log that fails here from becoming a finding or a failed check.
     async with aclosing(Reader(reader.scope)) as sampler:
         sampler.now = reader.now

@@ -1,4 +1,4 @@
-"""Follows the references of the Gateway API, which no condition reports while no controller has taken the object."""
+"""Checks the references in Gateway API objects. No condition reports a broken reference until a controller handles the object."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ GROUP = "gateway.networking.k8s.io"
 
 
 async def list_routes(reader: Reader, namespace: str, services: set[str] | None = None) -> list[Object]:
-    """Return the HTTPRoutes: all, or those that send to these Services, or are named after one."""
+    """Return all HTTPRoutes of a namespace, or only the routes that send to, or are named after, one of `services`."""
     if not any(each.group == GROUP for each in await reader.client.resources(fresh=False)):
         return []
     routes = await reader.list(f"httproutes.{GROUP}", namespace)

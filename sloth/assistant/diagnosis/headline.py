@@ -1,4 +1,4 @@
-"""The state with which an answer begins, such as `2 of 2 ready, no restarts`."""
+"""Builds the status summary with which an answer begins, such as `2 of 2 ready, no restarts`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.model.words import pluralize
 
 
 async def describe_subject(reader: Reader) -> str:
-    """Describe the state of what was asked about. Empty if it has none."""
+    """Describe the state of the question's subject. Return "" if the subject has no state."""
     if reader.surveyed:
         nodes = [item for item in reader.examined.values() if item["kind"] == "Node"]
         counts = [f"{sum(map(is_node_ready, nodes))} of {len(nodes)} nodes ready"] if nodes and not reader.asked else []

@@ -1,4 +1,4 @@
-"""When an object was last changed, by whom, and for a workload what its last rollout changed."""
+"""Finds when an object was last changed and by whom, and what the last rollout of a workload changed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.kube.workloads.view import Map, part, parts, text
 
 @dataclass(frozen=True)
 class LastChange:
-    """`at` is in RFC 3339 and UTC, so texts compare as times."""
+    """The last change of an object. `at` is an RFC 3339 time in UTC, so the strings sort chronologically."""
 
     at: str
     text: str
@@ -22,7 +22,7 @@ class LastChange:
 
 
 def find_last_write(item: Map) -> LastChange:
-    """Read `managedFields`. Writes to the status or only to the metadata are left out."""
+    """Return the object's last write according to `managedFields`. Writes to only the status or the metadata are ignored."""
     created = text(item["metadata"], "creationTimestamp")
     writes = [
         (text(entry, "time"), text(entry, "manager"))

@@ -1,4 +1,4 @@
-"""Why an image cannot be pulled. The texts are containerd's and CRI-O's, which pass on the registry's."""
+"""Diagnoses why an image cannot be pulled. The matched messages come from containerd and CRI-O, which quote the registry."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ async def explain_image(case: Case, symptom: Symptom) -> Cause:
 
 
 def _shorten(image: str) -> str:
-    """As people write it, with a tag."""
+    """Return the image's name as people write it: without `docker.io/library/`, and always with a tag."""
     image = image.strip().removeprefix("docker.io/").removeprefix("library/")
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 

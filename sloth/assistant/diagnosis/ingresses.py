@@ -1,4 +1,4 @@
-"""Whether an Ingress has a controller, its backends and its certificates."""
+"""Checks that an Ingress has a controller, and that its backends and certificates exist."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def _list_paths(ingress: Object) -> dict[str, str]:
 
 
 def list_backends(spec: Map) -> Iterator[Any]:
-    """Each `service` with its name and port."""
+    """Yield the `service` of each backend in an Ingress's spec, with its name and port."""
     paths = [path for rule in parts(spec, "rules") for path in parts(part(rule, "http"), "paths")]
     return (each["service"] for each in (part(spec, "defaultBackend"), *(x["backend"] for x in paths)) if "service" in each)
 

@@ -1,4 +1,4 @@
-"""Finds the sick objects of all kinds that have no rules of their own."""
+"""Finds the unhealthy objects of all kinds that have no diagnosis rules of their own."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _BATCH = 250  # objects
 
 
 async def list_sick_objects(reader: Reader, namespace: str) -> list[Object]:
-    """List each kind once, and keep only what the judge calls sick. What is unread or left out is noted in the reader."""
+    """List each kind once, and return the unhealthy objects. Unread kinds and omitted objects are noted in `reader`."""
     served = filter(_may_have_state, preferred(await reader.client.resources()))
     kinds = [kind for kind in served if kind.namespaced or namespace == EVERYWHERE]
     unfinished = {kind.full_name for kind in kinds}
@@ -58,7 +58,7 @@ async def list_sick_objects(reader: Reader, namespace: str) -> list[Object]:
 
 
 class _Sample:
-    """A limited number of sick objects. Neither one kind nor objects that are under way crowd out other problems."""
+    """A limited number of unhealthy objects. Neither a single kind nor objects in progress can crowd out other problems."""
 
     def __init__(self, now: datetime) -> None:
         self.problems: dict[str, list[Object]] = defaultdict(list)
@@ -78,7 +78,7 @@ class _Sample:
 
 
 async def _read_kind(reader: Reader, kind: Resource, namespace: str, sample: _Sample) -> None:
-    """Add its sick objects to the sample. Raises SlothError, TimeoutError."""
+    """Add the unhealthy objects of one kind to the sample. Raises SlothError, TimeoutError."""
     repeated: list[Object] = []
     count, crowded = 0, _BATCH
     async with asyncio.timeout(_SILENCE) as deadline:
@@ -103,7 +103,7 @@ def _is_sick(item: Object) -> bool:
 
 
 def _may_have_state(kind: Resource) -> bool:
-    """Metrics cannot be watched. The reports of scanners are large, and no faults."""
+    """Return whether a kind is worth listing. Metrics cannot be watched, and scanners' reports are large and are not faults."""
     if find_builtin(kind.full_name):
         return kind.full_name == "persistentvolumes"
     return "watch" in kind.verbs and not kind.plural.endswith("reports")

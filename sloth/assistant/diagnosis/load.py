@@ -1,4 +1,4 @@
-"""Why a program that works may be slow: its limits, and what it says itself."""
+"""Diagnoses why a working program may be slow, from its resource limits and its log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What a container's log says. A log is foreign text: it chooses a rule, and what a mend takes from it is checked."""
+"""Finds causes in a container's log.
+
+A log is untrusted text: it selects a rule, and any value that a fix takes from it is checked.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ _SCRATCH = re.compile(r"(?<![\w/.-])(/tmp|/var/tmp|/var/run|/run|/var/(?:cache|l
 
 
 def quote_log(log: Sequence[str]) -> tuple[Evidence, ...]:
-    """Quote the last lines, and before them the last errors that they have pushed out."""
+    """Quote the last log lines. If they contain no error, quote the most recent earlier errors before them."""
     last = log[-_SHOWN:]
     earlier = [] if any(map(is_error, last)) else list(filter(is_error, log))[-2:]
     return quote("log", *earlier, *last)
@@ -44,17 +47,20 @@ def quote_groups(groups: Sequence[ErrorGroup]) -> tuple[Evidence, ...]:
 
 
 def is_about_telemetry(case: Case, line: str) -> bool:
-    """Whether a line is about traces or the like, without which programs work, and the user has not asked about those."""
+    """Return whether a line is about telemetry such as traces, which programs work without, and the question is not."""
     return is_telemetry(line) and not is_telemetry(name_topic(case))
 
 
 def name_topic(case: Case) -> str:
-    """Return the words that tell what the user's question is about."""
+    """Return the words that describe the topic of the user's question: the workload's name and the complaint."""
     return f"{case.owner['metadata']['name']} {case.reader.complaint.text}"
 
 
 async def explain_log(case: Case, log: Sequence[str], evidence: Sequence[Evidence], *, ended: bool) -> Cause | None:
-    """The newest line that is understood decides. Many errors are harmless unless the program has `ended` after them."""
+    """Return the cause for the newest log line that a rule recognizes.
+
+    Many errors are harmless unless the program has `ended` after them.
+    """
     log = [line for line in log if not is_stack_frame(line)]
     earlier = list(filter(is_error, log[:-_READ]))[-_READ:]
     lines = [f"{each[:_LONGEST]}…" if each[_LONGEST:] else each for each in (*earlier, *log[-_READ:])]
@@ -112,7 +118,10 @@ def _explain_read_only(case: Case, line: str, evidence: Sequence[Evidence]) -> C
 
 
 async def _explain_denial(case: Case, denied: re.Match[str], evidence: Sequence[Evidence]) -> Cause | None:
-    """A mend grants only reading, in the pod's own namespace, to its own account, and never of Secrets."""
+    """Explain an RBAC denial in a log.
+
+    The fix grants only read access, in the pod's own namespace, to the pod's own ServiceAccount, and never to Secrets.
+    """
     account, verb, resource, group = (
         text(case.spec, "serviceAccountName") or "default",
         denied["verb"],

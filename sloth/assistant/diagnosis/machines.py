@@ -1,4 +1,4 @@
-"""What lies below Kubernetes, read over SSH: the problems of `sloth recover` and the findings of `sloth health`.
+"""Finds causes below Kubernetes, over SSH: the problems of `sloth recover` and the findings of `sloth health`.
 
 What follows from another cause is left out: a machine that is off also silences its mesh pairs and its etcd member.
 """
@@ -47,7 +47,7 @@ done
 
 
 def read_machines(options: Options, *, api: bool) -> tuple[list[Cause], list[str], list[Verdict]]:
-    """The causes, the names of the control-plane nodes, and the verdicts on applications. Blocks. Raises SlothError."""
+    """Return the machines' causes, the control-plane nodes' names, and the applications' verdicts. Blocks. Raises SlothError."""
     from sloth.operations.health.probe import read_view  # loads the SSH library, which most questions do without
 
     view, cluster = read_view(options, more=_CRASHES + pressure.PROBE, api=api, patience=NODE_SECONDS)
@@ -67,7 +67,10 @@ def read_verdicts(options: Options) -> list[Verdict]:
 
 
 def _doubt_late_nodes(view: View, causes: list[Cause]) -> list[Cause]:
-    """Keep a node that was not waited for from counting as dead: nobody should replace it, or restore etcd, for that."""
+    """Mark the causes about nodes that did not respond in time as uncertain.
+
+    Nobody should replace such a node, or restore etcd, only because the check did not wait.
+    """
     late = {name for name in view.names if view.fact(name).get(SILENT_CODE) == "step/overdue"}
     subjects = {f"Node {name}" for name in late}
     if any(server.name in late for server in view.servers):
@@ -81,7 +84,7 @@ def _doubt_late_nodes(view: View, causes: list[Cause]) -> list[Cause]:
 
 
 def list_unchecked(view: View, *, api: bool) -> list[Cause]:
-    """Return what could not be read, with one entry for each node that does not answer."""
+    """Return the checks that could not run, with one entry for each node that does not respond."""
     unknown = [x for x in assess(view).problems if x.severity == Severity.UNKNOWN and x.area not in _TRACED_AREAS]
     unknown = [x for x in unknown if api or x.area in _AREAS]  # the API was not asked
     silent = sorted({x.subject for x in unknown if x.subject in view.names and not view.answered(x.subject)})
@@ -96,13 +99,16 @@ def list_unchecked(view: View, *, api: bool) -> list[Cause]:
 
 
 def mention_run(causes: list[Cause], holder: str) -> list[Cause]:
-    """A node that `sloth up` is adding looks broken. The lock's holder may have died, so the causes stay."""
+    """Add the cluster lock's holder to the evidence, because a node that `sloth up` is adding looks broken.
+
+    The causes are kept, because the holder may have died.
+    """
     evidence = quote("status", f"a run may still be at work on this: the cluster is locked by {holder}") if holder else ()
     return [replace(each, evidence=(*each.evidence, *evidence)) for each in causes]
 
 
 def find_causes(snapshot: Snapshot) -> list[Cause]:
-    """What `sloth recover` would repair comes first."""
+    """Return the causes in a snapshot of the machines, starting with the problems that `sloth recover` would repair."""
     view = snapshot.view
     if view.switched_off:
         return [Cause(code="cluster-stopped", subject="Cluster", summary="its machines are stopped", advice="Run `sloth start`.")]
@@ -129,7 +135,10 @@ def find_causes(snapshot: Snapshot) -> list[Cause]:
 
 
 def _identify(cause: Cause) -> tuple[str, str, str]:
-    """Findings about one node share a cause. Lone ones are all kept: several may be about the backups."""
+    """Return the key by which duplicate causes are merged. Findings about one node share a cause.
+
+    Standalone findings are all kept, because several may be about the backups.
+    """
     return cause.code, cause.subject, cause.summary if cause.area else ""
 
 
@@ -178,7 +187,7 @@ def _from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | 
 
 
 def _from_lone_finding(finding: Finding) -> Cause | None:
-    """Keep its area, by which the diagnosis knows that it explains nothing else."""
+    """Convert a standalone finding to a Cause. The cause keeps the area, which shows that it explains no other failure."""
     if finding.code in _TRACED_CODES or (finding.area in _TRACED_AREAS and finding.code not in _UNTRACED_CODES):
         return None
     return Cause(
@@ -194,7 +203,7 @@ def _from_lone_finding(finding: Finding) -> Cause | None:
 
 
 def _explain_alarm(finding: Finding) -> Cause:
-    """etcd.io, "Maintenance", Space quota."""
+    """Return the cause for an etcd alarm (etcd.io, "Maintenance", Space quota)."""
     summary, advice = "it reports an error", f"Next: `{finding.hint}`"
     alarms = " ".join(fact.text for fact in finding.evidence)  # in etcd's words
     if "NOSPACE" in alarms:
@@ -205,7 +214,7 @@ def _explain_alarm(finding: Finding) -> Cause:
 
 
 def _join_pairs(view: View, causes: list[Cause]) -> list[Cause]:
-    """A node whose own mesh is down, or that no peer reaches, is one cause."""
+    """Merge the unreachable mesh pairs into one cause for a node whose own mesh is down, or that no peer reaches."""
     pairs = [each for each in causes if each.code == "mesh-pair-silent"]
     rest = [each for each in causes if each not in pairs]
     for node, count in Counter(node for each in pairs for node in each.affects).items():
@@ -220,7 +229,10 @@ def _join_pairs(view: View, causes: list[Cause]) -> list[Cause]:
 
 
 def _find_full_disks(view: View, known: list[Cause]) -> Iterator[Cause]:
-    """`sloth health` does not judge the share of a disk that nodes have in common. One without room fails all the same."""
+    """Yield a cause for each shared disk with almost no free space.
+
+    `sloth health` does not evaluate the usage of a disk that nodes share, but a full disk still causes failures.
+    """
     for name in view.unevicting - {x.subject.removeprefix("Node ") for x in known if x.code == "disk-full"}:
         for mount, sizes in view.fact(name).below("disk.").items():
             size, _, free = sizes.partition(" ")
@@ -230,7 +242,7 @@ def _find_full_disks(view: View, known: list[Cause]) -> Iterator[Cause]:
 
 
 def _find_stopped_servers(view: View) -> Iterator[Cause]:
-    """An API server is not ready without its etcd, so that goes first."""
+    """Yield a cause for each node whose etcd or API server is down. etcd is checked first, because the API server needs it."""
     for name in (lease.name for lease in view.servers):
         fact, advice = view.fact(name), f"Next: `sloth ssh {name} -- /usr/local/lib/sloth/kube-why`"
         if fact.get("kube.etcd") == "down":

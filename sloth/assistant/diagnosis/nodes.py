@@ -1,4 +1,4 @@
-"""Nodes, the control plane and DNS, as the API shows them."""
+"""Diagnoses nodes, the control plane and DNS through the Kubernetes API."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ async def examine_node(reader: Reader, node: Object) -> list[Cause]:
 
 
 def _list_oddities(node: Object) -> list[Cause]:
-    """Return taints, and the conditions that node-problem-detector adds."""
+    """Return possible causes for the node's taints, and for the conditions that node-problem-detector adds."""
     causes = []
     for name, each in conditions(node).items():
         if each.get("status") == "True" and _PROBLEM.search(name):
@@ -66,7 +66,10 @@ def _list_oddities(node: Object) -> list[Cause]:
 
 
 async def examine_kubelet(reader: Reader, name: str) -> list[Cause]:
-    """A kubelet reports over a connection of its own, so its node is Ready also while nothing reaches it."""
+    """Check that the API server can reach a node's kubelet.
+
+    A kubelet reports over its own connection, so its node stays Ready even while the kubelet is unreachable.
+    """
     node = await reader.get("nodes", "", name)
     if node is None or not reports_ready(node):
         return []
@@ -91,7 +94,7 @@ async def examine_dns_logs(reader: Reader) -> list[Cause]:
 
 
 async def examine_control_plane(reader: Reader) -> list[Cause]:
-    """A scheduler or controller manager that works renews its lease every few seconds."""
+    """Check that the scheduler and the controller manager run: each renews its lease every few seconds while it works."""
     causes = []
     for name, effect in CONTROLLERS.items():
         spec = part(await reader.get("leases", "kube-system", name) or {}, "spec")
@@ -110,14 +113,14 @@ async def examine_control_plane(reader: Reader) -> list[Cause]:
 
 
 async def examine_network(reader: Reader, node: str) -> list[Cause]:
-    """What carries the packets of a node's pods: its kube-proxy, its kernel, and the mesh."""
+    """Diagnose the components that carry the traffic of a node's pods: kube-proxy, the kernel, and the mesh."""
     proxies = await reader.list("pods", "kube-system", {"matchLabels": {"k8s-app": "kube-proxy"}})
     causes = await examine_pods(reader, [each for each in proxies if each["spec"].get("nodeName") == node])
     return causes + [each for each in await reader.read_machines(node) if each.code.startswith(("mesh-", "host-", "address-"))]
 
 
 async def examine_dns(reader: Reader) -> list[Cause]:
-    """Names are not resolved while no pod of the cluster's DNS is ready, whatever the reason."""
+    """Check that the cluster's DNS has a ready pod. Without a ready pod, no name is resolved, whatever the reason."""
     servers = await gather_lists(reader.list(kind, "kube-system", DNS_PODS) for kind in WORKLOADS)
     causes = []
     for each in servers:

@@ -1,4 +1,4 @@
-"""Tells the errors and warnings that count from those that are over, or that healthy programs have too."""
+"""Separates the errors and warnings that matter from those that have ended, or that healthy programs also produce."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _BLOCKED = re.compile(
 
 @dataclass(frozen=True)
 class SiftedLog:
-    """`current` is the log without the errors and warnings that are `past` or `harmless`."""
+    """A log with classified lines. `current` is the log without the errors and warnings that are `past` or `harmless`."""
 
     current: Sequence[DatedLine]
     past: Sequence[DatedLine] = ()
@@ -78,7 +78,7 @@ async def tally_log(case: Case) -> Tally:
 
 
 async def sift_log(case: Case) -> SiftedLog:
-    """Read a container's log, and sort its lines."""
+    """Read a container's log, and classify its lines as current, past or harmless."""
 
     async def sift() -> SiftedLog:
         tally = await tally_log(case)
@@ -105,12 +105,12 @@ async def sift_log(case: Case) -> SiftedLog:
 
 
 def is_blocked(line: str) -> bool:
-    """Tell whether a line says that its program waits for something that it needs."""
+    """Return whether a log line says that the program waits for something that it needs."""
     return bool(_BLOCKED.search(line[:_LONGEST]))
 
 
 def is_recurring(reader: Reader, event: Object) -> bool:
-    """Tell whether an event has come several times, and may come again at that pace."""
+    """Return whether an event has occurred several times, and may still be recurring at the same rate."""
     count, age = count_event(event), reader.measure_age(last_seen(event))
     first = reader.measure_age(event.get("firstTimestamp") or event.get("eventTime") or last_seen(event))
     quiet = _THROTTLED_QUIET if count >= _THROTTLED else _QUIET
@@ -122,7 +122,10 @@ def _has_stopped(age: float, pause: float, least: float) -> bool:
 
 
 def _find_stray_requests(log: Sequence[DatedLine], requests: Mapping[DatedLine, Request]) -> set[DatedLine]:
-    """Find the refused requests that are the client's mistake. A server that refuses all, or its front page, has none."""
+    """Find the refused requests that are the client's mistake.
+
+    Refusals by a server that refuses everything, and refusals of the front page, do not count.
+    """
     refused = {line: request.path for line, request in requests.items() if request.is_refused and request.status not in _LIMITS}
     refused |= {line: missing[1] for line in log if (missing := _MISSING_FILE.search(line.text[:_LONGEST]))}
     served = {request.path for request in requests.values() if request.is_served and not request.is_probe}
@@ -135,7 +138,10 @@ def _find_stray_requests(log: Sequence[DatedLine], requests: Mapping[DatedLine, 
 
 
 def _find_rare_refusals(log: Sequence[DatedLine]) -> set[DatedLine]:
-    """Find the refusals of clients in a structured log, if much is served before each. The program's own calls are none."""
+    """Find refused client requests in a structured log that each follow many served requests.
+
+    The program's own outgoing calls do not count.
+    """
     rare = set()
     served = 0
     for line in log:
@@ -155,7 +161,10 @@ def _find_rare_refusals(log: Sequence[DatedLine]) -> set[DatedLine]:
 def _find_past(
     case: Case, log: Sequence[DatedLine], odd: set[DatedLine], requests: Mapping[DatedLine, Request]
 ) -> set[DatedLine]:
-    """Find the odd lines that have stopped, and after which the program went on. Silence alone may be a program that hangs."""
+    """Find the errors and warnings that have stopped, and after which the program continued.
+
+    Silence alone is not enough, because the program may hang.
+    """
     state = part(case.status, "state")
     has_succeeded = part(state, "terminated").get("exitCode") == 0
     if has_succeeded and case.status in parts(case.pod["status"], "initContainerStatuses"):
@@ -171,7 +180,7 @@ def _find_past(
 
 
 class _Timeline:
-    """Where in its log a container that is ready, or has succeeded, last did ordinary work."""
+    """Tracks where in its log a ready or succeeded container last did normal work."""
 
     def __init__(self, case: Case, log: Sequence[DatedLine], odd: set[DatedLine], requests: Mapping[DatedLine, Request]) -> None:
         self._case, self._log = case, log
@@ -181,7 +190,7 @@ class _Timeline:
         self._served = {requests[line].path: at for at, line in enumerate(log) if line in requests and requests[line].is_served}
 
     def is_over(self, places: Sequence[int]) -> bool:
-        """`places` are the positions of lines that are alike."""
+        """Return whether the error at these positions of the log has ended. The lines at these positions are similar."""
         ages = [age for at in places if (age := self._log[at].age) is not None]
         if len(ages) < len(places) or not self._has_gone_on(places, ages[-1]):
             return False
@@ -206,7 +215,7 @@ class _Timeline:
         return self._progress > places[-1] or tried_until_ready or self._is_superseded(line, age)
 
     def _is_superseded(self, line: str, age: float) -> bool:
-        """Tell whether a failed connection has given way to another error, which then speaks for the program."""
+        """Return whether a failed connection was followed by another error, which then describes the program's state."""
         newest = self._newest_error
         if newest is None or newest.age is None or not self._case.status.get("ready"):
             return False

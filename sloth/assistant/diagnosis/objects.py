@@ -1,4 +1,4 @@
-"""What holds for all kinds: deletions that do not end, and conditions."""
+"""Diagnosis rules that apply to all kinds: deletions that do not finish, and status conditions."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ from sloth.model.severity import Severity
 
 
 async def examine_deletion(reader: Reader, item: Object) -> list[Cause]:
-    """Removing a finalizer skips its clean-up, so that is never planned, and suggested only where its domain is unknown."""
+    """Diagnose a deletion that does not finish.
+
+    Removing a finalizer skips its clean-up, so the removal is never planned, and is suggested only if the finalizer's domain is
+    unknown.
+    """
     meta = item["metadata"]
     if item["kind"] == "Namespace" and (found := await _examine_namespace(reader, item)):
         return found
@@ -53,7 +57,10 @@ def _get_domain(name: str) -> str:
 
 
 async def _examine_namespace(reader: Reader, item: Object) -> list[Cause]:
-    """The conditions: kubernetes, pkg/controller/namespace/deletion/status_condition_utils.go."""
+    """Diagnose a terminating namespace from its conditions.
+
+    They are defined in pkg/controller/namespace/deletion/status_condition_utils.go of Kubernetes.
+    """
     said = {name: text(each, "message") for name, each in conditions(item).items() if each.get("status") == "True"}
     if not said:
         return []
@@ -68,7 +75,7 @@ async def _examine_namespace(reader: Reader, item: Object) -> list[Cause]:
 
 
 async def examine_conditions(reader: Reader, item: Object) -> list[Cause]:
-    """Ask the judge about a kind without rules of its own."""
+    """Diagnose an object by its general health status, for a kind that has no rules of its own."""
     state = read_state(item)
     if not is_sick(state.tone):
         return []
@@ -80,7 +87,7 @@ async def examine_conditions(reader: Reader, item: Object) -> list[Cause]:
 
 
 def agree_with_judge(reader: Reader, item: Object, causes: list[Cause]) -> list[Cause]:
-    """Give an object's causes the judge's severity, and add a lasting problem that no rule has explained."""
+    """Give an object's causes the severity of its health status, and add a lasting problem that no rule has explained."""
     state = read_state(item)
     severity = max(SEVERITIES[state.tone], Severity.WARNING)
     causes = [replace(cause, severity=severity) for cause in causes]

@@ -1,4 +1,4 @@
-"""Readers for pages, which diagnose again and again though nobody has asked. They open no SSH connection."""
+"""Readers for web pages, which run diagnoses repeatedly without a user's question. These readers open no SSH connection."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class PassiveReader(Reader):
         super().__init__(scope, "health")  # who opens a page reports no trouble
 
     async def check_api(self) -> SlothError | None:
-        """Raise an outage, which pages report themselves."""
+        """Raise the error of an API outage instead of returning it, because pages report outages themselves."""
         if outage := await super().check_api():
             raise outage
         return None
@@ -48,10 +48,13 @@ class PassiveReader(Reader):
 
 
 class SurveyReader(PassiveReader):
-    """Reads a cluster or namespace, without a request for each of many sick workloads."""
+    """Reads a whole cluster or namespace, without one request for each of many unhealthy workloads."""
 
     def __init__(self, scope: Scope, counts: LogCounts | None = None) -> None:
-        """`counts` are those of this user's last survey of this place. They are updated, so that logs are read in turn."""
+        """Create a reader. `counts` are the log counts from this user's last survey of the same cluster or namespace.
+
+        They are updated, so that successive surveys rotate through the logs.
+        """
         super().__init__(scope)
         self.counts = {} if counts is None else counts
         self._single_reads: set[Hashable] = set()
@@ -61,7 +64,7 @@ class SurveyReader(PassiveReader):
         return False
 
     def concerns(self, target: Target) -> bool:
-        """Leave out the logs and warnings that no rule asks for."""
+        """Return False, so that no logs or warnings are read unless a rule asks for them."""
         return False
 
     async def get(self, kind: str, namespace: str, name: str) -> Object | None:
@@ -106,7 +109,7 @@ class SurveyReader(PassiveReader):
 
 
 def _share_parts(pod: Object, shared: dict[bytes, Any]) -> Object:
-    """Keep each list of variables, volumes and the like once for all pods. Replicas differ in few of them."""
+    """Save memory by storing equal lists of variables, volumes and so on once for all pods. Replicas differ in few of them."""
     spec = pod.get("spec") or {}
     for holder in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()), spec):
         for key, value in holder.items():

@@ -1,4 +1,4 @@
-"""From sick pods to causes: one pod of each group is examined, along the branch that its symptom names."""
+"""Finds the causes of unhealthy pods. One pod of each group is examined, with the rules that match its symptom."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ async def _follow_branch(case: Case, symptom: Symptom) -> Cause:
 
 
 async def _explain_by_node(case: Case, symptom: Symptom) -> Cause:
-    """What the kubelet says about the whole pod."""
+    """Explain a symptom that the kubelet reports for the whole pod, such as an eviction or a failed mount."""
     message, node = symptom.detail, Target("nodes", "", text(case.spec, "nodeName"))
     young = case.reader.measure_age(case.pod["metadata"].get("creationTimestamp")) < SETTLING
     evidence, weight = quote("event", message), "passing" if young else "fault"
@@ -131,7 +131,7 @@ async def _explain_by_node(case: Case, symptom: Symptom) -> Cause:
 
 
 async def _explain_silence(case: Case, node: Target) -> Cause:
-    """No status and no event says what is wrong."""
+    """Return the cause for an unhealthy pod when no status and no event says what is wrong."""
     pod, age = case.pod, case.reader.measure_age(case.pod["metadata"].get("creationTimestamp"))
     if not node.name:
         return scheduling.explain_unseen(case)

@@ -1,4 +1,4 @@
-"""Whether NetworkPolicies let one pod call another (kubernetes.io, "Network Policies")."""
+"""Checks whether NetworkPolicies let one pod call another (kubernetes.io, "Network Policies")."""
 
 from __future__ import annotations
 
@@ -50,13 +50,13 @@ async def list_served(reader: Reader, service: Map) -> list[Object]:
 
 
 def resolve_target_port(port: Map, pod: Map) -> int | None:
-    """The pod's port behind a port of a Service; None if it has none of that name."""
+    """Return the pod's port behind a Service's port, or None if the pod has no port of that name."""
     target = port.get("targetPort", port["port"])
     return target if isinstance(target, int) else _find_named_port(pod, target)
 
 
 async def list_isolating(reader: Reader, pod: Map, direction: Direction) -> list[Object]:
-    """The policies that select the pod: only what one of them allows passes."""
+    """Return the NetworkPolicies that select the pod. Only the traffic that one of these policies allows can pass."""
     policies = [] if pod["spec"].get("hostNetwork") else await reader.list("networkpolicies", pod["metadata"]["namespace"])
     return [
         each
@@ -67,7 +67,7 @@ async def list_isolating(reader: Reader, pod: Map, direction: Direction) -> list
 
 
 def opens_port(rule: Map, pod: Map, port: int | None, protocol: str) -> bool:
-    """Without `port`, any will do."""
+    """Return whether a NetworkPolicy rule allows this port and protocol of the pod. If `port` is None, any port matches."""
 
     def fits(entry: Map) -> bool:
         first = _find_named_port(pod, entry["port"]) if isinstance(entry.get("port"), str) else entry.get("port")
@@ -78,7 +78,7 @@ def opens_port(rule: Map, pod: Map, port: int | None, protocol: str) -> bool:
 
 
 async def check_policies(case: Case, destination: Object, port: int | None, protocol: str = "TCP") -> list[Cause]:
-    """One cause for each side that blocks the call of the case's pod."""
+    """Return one cause for each direction (egress, ingress) in which policies block the pod's call to `destination`."""
     call, causes = _Call(case.pod, destination, port, protocol), []
     source, callee = refer(case.owner), refer(await find_owner(case.reader, destination))
     directions: tuple[Direction, ...] = ("egress", "ingress")
@@ -100,7 +100,7 @@ async def check_policies(case: Case, destination: Object, port: int | None, prot
 
 
 def _advise_entry(policies: list[Object], namespace: str) -> str:
-    """Name the value that allows the namespace, if one of these policies isolates an entry of the spec."""
+    """Return advice that names the `allowFrom` value for the namespace, if one of these policies isolates a spec's entry."""
     for policy in policies:
         value, entry = text(part(policy["metadata"], "annotations"), ALLOW_WITH), get_labels(policy).get(LABEL)
         if entry and value in ("allowFrom", "database.allowFrom"):
@@ -122,7 +122,7 @@ async def check_dns_policy(case: Case) -> Cause | None:
 
 
 async def check_way_out(case: Case) -> Cause | None:
-    """Name the policies that may block a call to an address that is no Service."""
+    """Return a possible cause that names the policies which may block a call to an address that is not a Service."""
     policies = await list_isolating(case.reader, case.pod, "egress")
     if not policies or any(not rule for each in policies for rule in parts(each["spec"], "egress")):
         return None
@@ -175,7 +175,10 @@ def _find_named_port(pod: Map, name: str) -> int | None:
 
 
 def _allow(call: _Call, direction: Direction, name: str, title: str) -> Mend | None:
-    """One more policy, for just this call. None where a pod has no labels: an empty selector would open it to all."""
+    """Return a fix that adds a NetworkPolicy for only this call.
+
+    Return None if a pod has no labels, because an empty selector would match all pods.
+    """
     own, other = (call.destination, call.source) if direction == "ingress" else (call.source, call.destination)
     mine, theirs = ({k: v for k, v in get_labels(pod).items() if not k.endswith(_PER_POD)} for pod in (own, other))
     if not mine or not theirs:

@@ -1,4 +1,4 @@
-"""On which ports a container serves, by its spec and by its log."""
+"""Finds the ports on which a container listens, from its spec and from its log."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ _LISTENING = re.compile(
 
 
 def get_probe_port(probe: Map) -> int | str:
-    """As it is written; empty for a probe without one."""
+    """Return a probe's port as the spec has it, as a number or a name, or "" if the probe has no port."""
     return next((probe[each]["port"] for each in HANDLERS if "port" in part(probe, each)), "")
 
 
 def resolve_port(container: Map, port: int | str) -> int | str | None:
-    """The number of a named port; the name if the container has no such port; None for no port at all."""
+    """Return the number of a named port, the name itself if the container has no such port, or None if `port` is empty."""
     return next((each["containerPort"] for each in parts(container, "ports") if each.get("name") == port), port) or None
 
 
@@ -30,5 +30,5 @@ def list_declared_ports(container: Map, protocol: str = "TCP") -> list[int]:
 
 
 def find_listening(log: Sequence[str]) -> dict[int, str]:
-    """Port -> the line in which the program says that it listens there."""
+    """Map each port to the log line in which the program says that it listens on that port."""
     return {int(found[1]): line for line in log if (found := _LISTENING.search(line[:400])) and 0 < int(found[1]) < 1 << 16}

@@ -1,4 +1,4 @@
-"""Nodes that are starved of CPU. They answer late, which looks like a fault of the network."""
+"""Detects nodes that are starved of CPU. Such nodes respond late, which looks like a network fault."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _BY_TIMEOUT = ("mesh-path-narrow", "mesh-pair-silent")
 
 
 def consider_pressure(causes: list[Cause], pressures: Mapping[str, str]) -> list[Cause]:
-    """Add the starved nodes, and doubt what rests on a ping of theirs. `pressures` has the fact of each node."""
+    """Add a cause for each CPU-starved node, and mark the causes that rely on a ping of such a node as uncertain.
+
+    `pressures` holds the measured CPU pressure of each node.
+    """
     starved = {f"Node {name}": value for name, value in pressures.items() if value.isdigit() and int(value) >= _STARVED}
     found = []
     for cause in causes:

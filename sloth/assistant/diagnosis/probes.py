@@ -1,4 +1,7 @@
-"""Why a probe fails: its port, its path, its patience, or the program. The texts are those of kubernetes, pkg/probe."""
+"""Diagnoses why a probe fails: its port, its path, its timing, or the program.
+
+The matched messages are from pkg/probe in Kubernetes.
+"""
 
 from __future__ import annotations
 
@@ -26,12 +29,15 @@ _PLAIN, _ASKED, _UNASKED = 5, 30, 120
 
 
 def find_killing_probe(case: Case, ended: Map) -> str:
-    """`liveness` or `startup`, if that probe ended the container. Probes also fail while a program crashes by itself."""
+    """Return `liveness` or `startup` if that probe ended the container, or else "".
+
+    A failed probe alone is no proof, because probes also fail while a program crashes by itself.
+    """
     return _name_killing_probe(replace(case, events=select_at_end(case.events, case.pod, ended)), ended)
 
 
 async def explain_killing(case: Case, ended: Map, log: Sequence[str]) -> Cause | None:
-    """Explain the probe that has ended this run of the container, if one has."""
+    """Return the cause for the probe that ended this run of the container, or None if no probe did."""
     at_end = replace(case, events=select_at_end(case.events, case.pod, ended))
     name = _name_killing_probe(at_end, ended)
     if name and _find_failure(at_end, name):
@@ -63,7 +69,7 @@ def _name_killing_probe(case: Case, ended: Map) -> str:
 
 
 async def explain_unready(case: Case) -> Cause:
-    """The container runs, and is not ready."""
+    """Return the cause for a container that runs but is not ready."""
     name = "startup" if "startupProbe" in case.container and not case.status.get("started") else "readiness"
     probe = part(case.container, f"{name}Probe")
     run = part(part(case.status, "state"), "running")
@@ -82,7 +88,7 @@ async def explain_unready(case: Case) -> Cause:
 
 
 async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: bool) -> Cause:
-    """`name` as in `liveness`."""
+    """Return the cause for a failing probe. `name` is `liveness`, `readiness` or `startup`."""
     probe, failure = part(case.container, f"{name}Probe"), _find_failure(case, name)
     words = f"the {name} probe of {case.who}"
     effect = ", so the kubelet restarts it" if kills else ""

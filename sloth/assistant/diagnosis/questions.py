@@ -1,4 +1,4 @@
-"""Where each kind of question begins: at an object and its relatives, everywhere, between two workloads, or at a drain."""
+"""Chooses where a diagnosis starts: at an object and its related objects, the whole cluster, a connection, or a drain."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ _OF_CLUSTER = ("nodes", "namespaces", "apiservices", *WEBHOOKS)
 
 @dataclass(frozen=True)
 class Start:
-    """Objects and leads to examine, and causes whose leads are to be followed."""
+    """The starting point of a diagnosis: objects and leads to examine, and causes whose leads must be followed."""
 
     objects: Sequence[Object] = ()
     leads: Sequence[Target] = ()
@@ -92,7 +92,7 @@ async def start_everywhere(reader: Reader, namespace: str = EVERYWHERE) -> Start
 
 
 async def start_at(reader: Reader, target: Target) -> Start:
-    """Who asks about a workload means also what stands before it: its Services, their Ingresses, and its autoscaler."""
+    """Start a diagnosis at one object. A workload includes its Services, their Ingresses, and its autoscaler."""
     reader.asked = target
     if target == DNS:
         return Start(leads=(DNS,))
@@ -134,7 +134,7 @@ async def start_at(reader: Reader, target: Target) -> Start:
 
 
 async def start_at_pod(reader: Reader, pod: Object) -> Start:
-    """Begin at a pod and the ports that Services send to, without its sibling pods."""
+    """Start a diagnosis at a pod and at the ports that Services send to, without the pod's sibling pods."""
     services = [service for service in await _list_services(reader, pod) if _selects_labels(service, get_labels(pod))]
     is_served = judge(pod)[0] == "good"
     causes = await gather_lists(check_target_ports(reader, service, [pod]) for service in services if is_served)
@@ -147,14 +147,14 @@ def _selects_labels(service: Object, labels: dict[str, str]) -> bool:
 
 
 async def _list_users(reader: Reader, item: Object) -> list[Object]:
-    """Return the workloads whose pods name this object."""
+    """Return the workloads whose pods refer to this object."""
     pods = await reader.list("pods", item["metadata"]["namespace"])
     using = [pod for pod in pods if item["metadata"]["name"] in list_referenced(pod["spec"], item["kind"])]
     return [await find_owner(reader, pod) for pod in using[:20]]
 
 
 async def _check_callers(reader: Reader, services: Sequence[Object]) -> list[Cause]:
-    """Examine the other workloads that a complaint about calls names: the fault may be the caller's."""
+    """Examine the other workloads that a complaint about calls mentions, because the caller may be at fault."""
     if not services or not reader.complaint.is_about_calls:
         return []
     found = await gather_lists(reader.list(kind, services[0]["metadata"]["namespace"]) for kind in WORKLOADS)
@@ -225,7 +225,7 @@ async def start_at_drain(reader: Reader, node: Target) -> Start:
 
 
 async def _list_services(reader: Reader, item: Object) -> list[Object]:
-    """Those that select it, or are named after it."""
+    """Return the Services that select the object's pods, or are named after the object."""
     if item["kind"] == "Service":
         return [item]
     labels, name = get_labels(get_template(item)), item["metadata"]["name"]

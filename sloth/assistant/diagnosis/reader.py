@@ -1,4 +1,4 @@
-"""What one diagnosis reads: each thing once, and only when a rule asks for it."""
+"""Reads objects, events and logs for one diagnosis. Each item is read once, and only when a rule asks for it."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ LOG_LINES, _NAMESPACE_LINES, _CLUSTER_LINES, _MOST_PODS = 2000, 500, 100, 40
 
 @dataclass(frozen=True)
 class LogCount:
-    """What was counted in a log at the Unix time `at`. `code`, `words` and `lines` tell of its failure, if it has one."""
+    """The request counts of a log at the Unix time `at`. `code`, `words` and `lines` describe the log's failure, if any."""
 
     at: float
     is_read: bool = True
@@ -73,7 +73,11 @@ class Ages:
 
 
 class Reader:
-    """What the user may not read is None or empty, and its kind is noted in `unread`. Methods raise SlothError otherwise."""
+    """Reads and caches cluster data for one diagnosis.
+
+    Data that the user may not read is returned as None or empty, and its kind is noted in `unread`. Other failures raise
+    SlothError.
+    """
 
     def __init__(self, scope: Scope, complaint: str = "") -> None:
         self.scope, self.client, self.now = scope, scope.client, datetime.now(UTC)
@@ -103,7 +107,7 @@ class Reader:
 
     @property
     def is_thorough(self) -> bool:
-        """Whether to look for faults that Kubernetes does not see. A routine look at the whole cluster does not."""
+        """Whether to search for faults that Kubernetes does not detect. False in a routine check of the whole cluster."""
         return self.surveyed != EVERYWHERE or self.complaint.reports_trouble
 
     @property
@@ -111,7 +115,10 @@ class Reader:
         return {"": LOG_LINES, EVERYWHERE: _CLUSTER_LINES}.get(self.surveyed, _NAMESPACE_LINES)
 
     def concerns(self, target: Target) -> bool:
-        """Whether its logs and warnings count. Kubernetes' own pods always log some errors, so they count only on request."""
+        """Return whether the target's logs and warnings count.
+
+        Kubernetes' own pods always log some errors, so they count only if the user asks about them.
+        """
         if target.namespace != "kube-system":
             return True
         return bool(
@@ -119,7 +126,7 @@ class Reader:
         )
 
     def may_read_logs(self, pod: Map) -> bool:
-        """Count a pod against the limit of one answer."""
+        """Return whether the pod's logs may be read, and count the pod against the limit for one answer."""
         key = pod["metadata"]["namespace"], pod["metadata"]["name"]
         if key not in self._chosen_pods and len(self._chosen_pods) >= _MOST_PODS:
             self.gaps.append(f"the logs of more than {_MOST_PODS} pods: ask about a namespace or a workload")
@@ -142,20 +149,20 @@ class Reader:
         return await list_listening(self.client, pod)
 
     async def aclose(self) -> None:
-        """End the requests that nobody waits for any more."""
+        """Cancel the requests that are no longer awaited."""
         for task in self._tasks.values():
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     async def once(self, key: Hashable, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """The result of `work`, shared by all who ask with this key."""
+        """Run `work` once, and share its result with all callers that use the same key."""
         if key not in self._tasks:
             self._tasks[key] = asyncio.create_task(work())
         result: T = await self._tasks[key]
         return result
 
     async def check_api(self) -> SlothError | None:
-        """Why the API cannot be read, if so. Ages are reckoned by the server's clock from now on."""
+        """Return the error that makes the API unreadable, or None. From then on, ages are measured by the server's clock."""
         try:
             async with asyncio.timeout(2 * _API_SECONDS):  # also for the way through SSH
                 answer = await self.client.with_timeout(_API_SECONDS).send(Request("GET", "/readyz", what="get /readyz"))
@@ -185,18 +192,18 @@ class Reader:
         self.notes.append(f"{kind} could not be listed: {why}")
 
     def measure_age(self, time: object) -> float:
-        """Seconds since then; infinite if it is no time."""
+        """Return the seconds since `time`, or infinity if `time` is not a timestamp."""
         return measure_age(time, self.now)
 
     async def try_list(self, kind: str, namespace: str = EVERYWHERE, selector: Map | None = None) -> Objects | None:
-        """`selector` is a LabelSelector."""
+        """List the objects of a kind, or return None if they cannot be read. `selector` is a LabelSelector."""
         found = await self._list(kind, namespace, selector)
         if found is None:
             self.unread.add(kind.partition(".")[0])
         return found
 
     async def list(self, kind: str, namespace: str = EVERYWHERE, selector: Map | None = None) -> Objects:
-        """For rules that conclude nothing from an absence."""
+        """List the objects of a kind; empty if they cannot be read. Use it in rules that conclude nothing from an absence."""
         return [*(await self.try_list(kind, namespace, selector) or ())]
 
     async def list_names(self, kind: str, namespace: str = EVERYWHERE, fields: str = "") -> builtins.list[str] | None:
@@ -212,13 +219,13 @@ class Reader:
         return found
 
     async def find_namespaces(self, kind: str, name: str) -> builtins.list[str]:
-        """Those that have an object of this name; none if the user may not list all."""
+        """Return the namespaces that have an object of this name, or none if the user may not list all namespaces."""
         fields = f"metadata.name={name}"
         found = await self.once(("places", kind, name), lambda: self._read(kind, EVERYWHERE, accept=METADATA, fields=fields))
         return sorted(filter(None, (each["metadata"].get("namespace") for each in found or ())))
 
     async def get(self, kind: str, namespace: str, name: str) -> Object | None:
-        """None if it is not found or may not be read."""
+        """Return the object, or None if it is not found or may not be read."""
 
         async def read() -> Object | None:
             try:
@@ -232,7 +239,10 @@ class Reader:
         return await self.once(("get", kind, namespace, name), read) if name else None
 
     async def list_events(self, item: Map) -> Objects:
-        """Newest first; not those of an earlier object of the same name, nor failures that are overcome."""
+        """Return the object's events, newest first.
+
+        Omits the events of an earlier object of the same name, and failures that have been resolved.
+        """
         fields = f"involvedObject.uid={item['metadata'].get('uid')}"
         found = await self.once(fields, lambda: self._read("events", item["metadata"]["namespace"], fields=fields))
         if found is None:
@@ -242,14 +252,14 @@ class Reader:
         return drop_overcome(in_order(found or ())[::-1])
 
     async def list_warnings(self, namespace: str) -> Objects:
-        """Oldest first."""
+        """Return the Warning events of a namespace, oldest first."""
         found = await self.once(("warnings", namespace), lambda: self._read("events", namespace, fields="type=Warning"))
         if found is None:
             self.unread.add("events")
         return in_order(found or ())
 
     async def read_log(self, pod: Map, container: str, *, previous: bool = False) -> builtins.list[str]:
-        """The last lines; none if the node does not answer."""
+        """Return the last lines of a container's log, or an empty list if the node does not respond."""
         return [line.text for line in await self.read_dated_log(pod, container, previous=previous)]
 
     async def read_dated_log(self, pod: Map, container: str, *, previous: bool = False) -> builtins.list[DatedLine]:
@@ -296,7 +306,7 @@ class Reader:
         return log
 
     def _note_unread_log(self, pod: Map, error: SlothError | None) -> None:
-        """`error` is None after a timeout."""
+        """Record why a pod's log could not be read. `error` is None after a timeout."""
         node = part(pod, "spec").get("nodeName", "")
         if error is None or NO_PATH.search(f"{error.summary} {error.detail}"):
             self.silent_kubelets.add(node)
@@ -307,7 +317,10 @@ class Reader:
             self.gaps.append(f"some logs on node {node}, which the API server did not give")
 
     async def read_machines(self, node: str = "", *, api: bool = True) -> builtins.list[Cause]:
-        """Over SSH, where the user may. `node` is a name, `control-plane`, or empty for all. `api`: it answers."""
+        """Return the causes found on the machines over SSH, if the user has access.
+
+        `node` is a node's name, `control-plane`, or empty for all nodes. `api` says whether the API server responds.
+        """
         if not self.scope.reaches_nodes:
             self.limits.append("disks, mesh, etcd, certificates and clocks: sloth has no access to these machines")
             return []
@@ -333,7 +346,7 @@ class Reader:
         return [each for each in causes if not node or wanted & {each.subject, *each.affects}]
 
     async def read_verdicts(self) -> builtins.list[Verdict]:
-        """Return the verdict of `sloth health` on each application, where the user may run that."""
+        """Return the verdict of `sloth health` on each application, if the user may run that command."""
 
         def read() -> builtins.list[Verdict]:
             from sloth.assistant.diagnosis.machines import read_verdicts  # slow to import
@@ -364,7 +377,7 @@ class Reader:
         return await self.once(("some", kind, namespace, labels), lambda: self._read(kind, namespace, labels=labels))
 
     async def _index(self, kind: str) -> dict[tuple[str, tuple[str, str] | None], Objects] | None:
-        """By namespace, and by each label in it."""
+        """List all objects of a kind, and index them by namespace and by each label."""
         items = await self._read(kind, self.surveyed)
         if items is None:
             return None
@@ -391,5 +404,5 @@ def get_labels(item: Map) -> dict[str, str]:
 
 
 async def gather_lists(work: Iterable[Awaitable[list[T]]]) -> list[T]:
-    """Run all at once, and join what they give."""
+    """Await all tasks concurrently, and concatenate the lists that they return."""
     return [each for some in await asyncio.gather(*work) for each in some]

@@ -1,4 +1,4 @@
-"""A pod names a ConfigMap, Secret, key, claim, account or class that does not exist."""
+"""Diagnoses pods that refer to a ConfigMap, Secret, key, PVC, ServiceAccount or class that does not exist."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _MOST_LISTED = 8
 
 
 async def explain_reference(case: Case, message: str, source: str) -> Cause | None:
-    """None if the message is about something else."""
+    """Return the cause for a message about a missing object or key, or None if the message is about something else."""
     evidence = quote(source, message)
     if found := _MISSING.search(message):
         return await explain_missing(case, _BY_LOWER[found[1].lower()], found[2] or found[3], evidence)
@@ -101,7 +101,7 @@ def list_referenced(spec: Any, kind: str) -> set[str]:
 
 
 def _find_references(value: Any, kind: str, above: str = "") -> Iterator[tuple[dict[str, Any], str]]:
-    """Each map of a pod's spec that names an object of this kind, and the key of the name."""
+    """Yield each mapping in a pod's spec that names an object of this kind, with the key that holds the name."""
     if isinstance(value, list):
         for each in value:
             yield from _find_references(each, kind, above)

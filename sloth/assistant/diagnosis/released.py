@@ -1,4 +1,7 @@
-"""Volumes that still hold the data of a deleted claim. No fix may start a workload on another disk beside one."""
+"""Finds volumes that still hold the data of a deleted PVC.
+
+While such a volume exists, no fix may start the workload on another disk.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from sloth.kube.workloads.view import part, text
 
 
 def find_former_volumes(volumes: Sequence[Object], namespace: str, name: str, uid: str = "") -> list[Object]:
-    """Return the volumes that were bound to an earlier claim of this name. `uid` is that of the present claim."""
+    """Return the volumes that were bound to an earlier PVC of this name. `uid` is the UID of the current PVC."""
     found = []
     for volume in volumes:
         reference = part(volume["spec"], "claimRef")
@@ -23,7 +26,7 @@ def find_former_volumes(volumes: Sequence[Object], namespace: str, name: str, ui
 
 
 def explain_released(claim: Object, volumes: Sequence[Object]) -> Cause | None:
-    """Explain a pending claim whose data is on a released volume; None if there is no such volume."""
+    """Return the cause for a pending PVC whose data is on a released volume, or None if there is no such volume."""
     meta = claim["metadata"]
     former = find_former_volumes(volumes, meta["namespace"], meta["name"], meta["uid"])
     candidates = former
@@ -57,7 +60,7 @@ def describe_volume(volume: Object) -> str:
 
 
 def _find_obstacle(claim: Object, volume: Object) -> str:
-    """Return what to do first if the claim cannot be bound to the volume as both are."""
+    """Return advice on what to do first if the PVC cannot be bound to the volume unchanged, or else ""."""
     asked = claim["spec"]
     offered = volume["spec"]
     if volume["metadata"].get("deletionTimestamp") or offered.get("persistentVolumeReclaimPolicy") != "Retain":

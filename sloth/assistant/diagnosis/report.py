@@ -1,4 +1,4 @@
-"""Judges what a diagnosis has found: which causes count, and whether silence means health."""
+"""Builds the report of a diagnosis: decides which causes count, and whether finding no cause proves health."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _MOST_LISTED = 4
 
 @dataclass(frozen=True, kw_only=True)
 class Report:
-    """`notes` say what is under way and what may be meant."""
+    """The result of a diagnosis. `notes` describe changes that are in progress, and settings that may be intentional."""
 
     verdict: Verdict
     causes: list[Cause]
@@ -100,7 +100,7 @@ async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> 
 
 
 def _choose_causes(reader: Reader, found: Sequence[Cause]) -> list[Cause]:
-    """Return the proved causes, then the possible ones for what those leave unexplained."""
+    """Return the proven causes, followed by the possible causes for problems that the proven causes leave unexplained."""
     causes = [each for each in found if each.weight == "fault" or (each.weight == "choice" and not reader.surveyed)]
     causes.sort(key=lambda each: bool(each.doubt))
     if not reader.is_thorough:
@@ -123,7 +123,7 @@ def _choose_causes(reader: Reader, found: Sequence[Cause]) -> list[Cause]:
 
 
 def _join_counts(causes: Sequence[Cause]) -> list[Cause]:
-    """Let a cause that explains a failing log take its place, and call no error of a failing workload harmless."""
+    """Replace a counted log failure with the cause that explains it, and mark no error of a failing workload as harmless."""
     joined = list(causes)
     for counted in causes:
         if counted.weight != "fault" or counted.code not in _COUNTED:
@@ -187,7 +187,7 @@ def _decide(reader: Reader, causes: Sequence[Cause], reservation: str) -> Verdic
 
 
 def _can_vouch(reader: Reader) -> bool:
-    """Tell whether finding nothing means health. For trouble that no state shows, it means that the checks fall short."""
+    """Return whether finding no cause proves health. For a problem that no status shows, it only means the checks fall short."""
     item, complaint = reader.subject, reader.complaint
     if complaint.names_symptom:
         return False

@@ -1,4 +1,4 @@
-"""Whether a fault came with the last change of a workload, and the way back."""
+"""Checks whether the last rollout of a workload caused a fault, and proposes a rollback."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _FIELDS = dict.fromkeys(
 
 
 async def consider_revisions(case: Case, causes: list[Cause]) -> list[Cause]:
-    """A pod of an older revision is on its way out. For one of the newest, the revision before may be the mend."""
+    """Adjust `causes` to the pod's revision.
+
+    A pod of an older revision is about to be replaced; for a pod of the newest revision, a rollback may be the fix.
+    """
     owner = case.owner
     if owner["kind"] not in revisions.ROLLING or all(each.weight in ("passing", "suspicion") for each in causes):
         return causes
@@ -84,7 +87,7 @@ def _explain_outdated(case: Case, cause: Cause, age: float) -> Cause:
 
 
 def list_changes(before: Map, after: Map) -> list[str]:
-    """Names of fields; values only of images, since others may be secret."""
+    """List the fields that differ between two pod specs. Only images include their values, since others may be secret."""
     keys = sorted({*before, *after} - {"containers", "initContainers"})
     changes = [key for key in keys if not revisions.same_template(before.get(key) or None, after.get(key) or None)]
     for name in dict.fromkeys(text(each, "name") for spec in (after, before) for each in list_containers(spec)):

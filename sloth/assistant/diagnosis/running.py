@@ -1,4 +1,4 @@
-"""A close look at a workload for faults that Kubernetes does not see: its logs, its settings, and whom it calls."""
+"""Inspects the logs, settings and dependencies of a workload for faults that Kubernetes does not report."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def is_replaced(pod: Map) -> bool:
 
 
 async def look_closely(reader: Reader, item: Object) -> list[Cause]:
-    """Return nothing for an object without started pods."""
+    """Inspect the logs, settings and dependencies of the pods of `item`. Return no causes if no pod has started."""
     pods = await choose_pods(reader, item)
     if not pods:
         return []
@@ -97,7 +97,10 @@ async def _examine_container(case: Case) -> list[Cause]:
 
 
 async def _check_loopback(case: Case, log: Sequence[str]) -> list[Cause]:
-    """For a pod that is called without a Service. A Service's own rule knows which port counts."""
+    """Report a container that listens only on loopback.
+
+    This covers pods that are called without a Service; the rule for Services knows which port matters.
+    """
     if name_owning_entry(case.owner):  # the kubelet probes the port of sloth's template from outside the pod
         return []
     listening = await find_sockets(case.reader, case.pod, log, may_probe=False)
@@ -136,7 +139,7 @@ async def _explain_errors(case: Case, log: Sequence[str], groups: Sequence[Error
 
 
 def _explain_warnings(case: Case, log: Sequence[str]) -> list[Cause]:
-    """Warnings between ordinary work count only for who has seen a symptom."""
+    """Report repeated log warnings. Warnings amid normal output count only if the user has described a symptom."""
     warnings = [group for group in group_errors(log, is_warning) if group.count >= _OFTEN]
     only_warns = all(is_warning(line) and "deprecat" not in line.lower() for line in log[-2 * _OFTEN :])
     if not only_warns and not case.reader.complaint.names_symptom:
@@ -147,7 +150,7 @@ def _explain_warnings(case: Case, log: Sequence[str]) -> list[Cause]:
 
 
 def _explain_waiting(case: Case, log: Sequence[str]) -> list[Cause]:
-    """Quote a log that ends in nothing but waiting. Without a readiness probe, such a container counts as ready."""
+    """Report a log that ends with only waiting messages. Without a readiness probe, such a container counts as ready."""
     is_unproved = "running" in part(case.status, "state") and "readinessProbe" not in case.container
     if not is_unproved or len(log) < _OFTEN or not all(map(is_blocked, log[-_OFTEN:])):
         return []
@@ -156,7 +159,7 @@ def _explain_waiting(case: Case, log: Sequence[str]) -> list[Cause]:
 
 
 async def _check_earlier_errors(case: Case, log: SiftedLog) -> list[Cause]:
-    """Errors also stop when nobody calls. They still count if the cluster shows that their reason has stayed."""
+    """Report earlier log errors whose cause is still visible in the cluster. Errors also stop when no requests arrive."""
     lines = [group.line for group in reversed(group_errors([line.text for line in (*log.past, *log.rare)]))]
     found = await explain_log(case, lines, (), ended=False)
     doubt = "most of its work succeeds" if log.rare else "it has not logged this error since"

@@ -1,4 +1,4 @@
-"""Autoscalers that do not scale, and disruption budgets that let no pod go."""
+"""Diagnoses autoscalers that do not scale, and disruption budgets that allow no eviction."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _USUAL_REQUESTS = {"cpu": "100m", "memory": "128Mi"}
 
 
 async def examine_autoscaler(reader: Reader, item: Object) -> list[Cause]:
-    """The conditions: kubernetes, pkg/controller/podautoscaler/horizontal.go."""
+    """Diagnose a HorizontalPodAutoscaler from its conditions. See kubernetes, pkg/controller/podautoscaler/horizontal.go."""
     found, scaled, place = conditions(item), item["spec"]["scaleTargetRef"], item["metadata"]["namespace"]
     scalable, active = found.get("AbleToScale", {}), found.get("ScalingActive", {})
     kind = refer({"apiVersion": "apps/v1", **scaled, "metadata": scaled}).kind
@@ -80,7 +80,7 @@ def _check_requests(item: Object, case: Case) -> list[Cause]:
 
 
 async def examine_budget(reader: Reader, budget: Object) -> list[Cause]:
-    """It is a fault once it keeps a pod on a cordoned node."""
+    """Diagnose a disruption budget that allows no eviction. This is a fault once the budget keeps a pod on a cordoned node."""
     status = part(budget, "status")
     expected, healthy, needed = (number(status, each) for each in ("expectedPods", "currentHealthy", "desiredHealthy"))
     if not expected and reader.is_thorough:

@@ -1,4 +1,4 @@
-"""Why no node takes a pod.
+"""Explains why a pod cannot be scheduled.
 
 The scheduler's message counts only the first reason of each node, so selectors, volumes and taints are reckoned here from the
 nodes. Its texts: kubernetes, pkg/scheduler/framework/plugins.
@@ -62,7 +62,7 @@ def explain_gate(case: Case) -> Cause:
 
 
 def explain_unseen(case: Case) -> Cause:
-    """No scheduler has said anything about the pod."""
+    """Explain a pod about which no scheduler has reported anything."""
     name = case.spec.get("schedulerName", "default-scheduler")
     weight = "fault" if case.reader.measure_age(case.pod["metadata"].get("creationTimestamp")) > SETTLING else "passing"
     if name == "default-scheduler":
@@ -139,7 +139,7 @@ def _show(resource: str, amount: Decimal) -> str:
 
 
 def _guess_unit(case: Case, resource: str, largest: Decimal) -> str:
-    """`cpu: 500` for 500m, `memory: 512Gi` for 512Mi."""
+    """Suggest a fix for a request with a mistaken unit, such as `cpu: 500` for 500m or `memory: 512Gi` for 512Mi."""
     for container in parts(case.spec, "containers"):
         written = text(part(part(container, "resources"), "requests"), resource)
         meant = {"cpu": re.sub(r"^(\d+)$", r"\1m", written), "memory": re.sub(r"G(i?)$", r"M\1", written)}.get(resource, written)
@@ -158,7 +158,7 @@ def explain_cordon(reader: Reader, node: Object) -> Cause:
 
 
 def explain_selector(case: Case, nodes: Sequence[Object], evidence: Sequence[Evidence]) -> Cause:
-    """Name the label that no node has, and the nearest one that exists."""
+    """Explain a node selector that matches no node. Name the missing label and the most similar existing label."""
     labels = [get_labels(each) for each in nodes]
     for key, value in part(case.spec, "nodeSelector").items():
         if any(each.get(key) == value for each in labels):
@@ -181,7 +181,7 @@ def explain_selector(case: Case, nodes: Sequence[Object], evidence: Sequence[Evi
 
 
 def explain_taint(case: Case, nodes: Sequence[Object], evidence: Sequence[Evidence]) -> Cause:
-    """A taint keeps pods away on purpose, so a toleration is proposed only to a pod that selects these very nodes."""
+    """Explain an untolerated taint. Taints are deliberate, so a toleration is proposed only if the pod selects these nodes."""
     node = min(nodes, key=lambda each: (_CONTROL in get_labels(each), len(list_untolerated(case.spec, each))))
     taints = list_repelling(case.spec, node)
     words = ", ".join(f"{x['key']}{'=' + x['value'] if x.get('value') else ''}:{x['effect']}" for x in taints)
@@ -205,7 +205,7 @@ def list_untolerated(spec: Map, node: Object) -> list[Map]:
 
 
 def list_repelling(spec: Map, node: Object) -> list[Map]:
-    """The untolerated taints that somebody has set, not those that tell a node's state."""
+    """Return the untolerated taints that someone has set, without the taints that report the node's state."""
     return [each for each in list_untolerated(spec, node) if not each["key"].startswith(_OF_STATE)]
 
 
@@ -214,7 +214,7 @@ def _matches_terms(terms: Sequence[Map], node: Object) -> bool:
 
 
 async def _list_volume_terms(case: Case) -> list[tuple[str, list[Map]]]:
-    """Each claim, with the nodes that its volume can be used on."""
+    """Return the name of each bound PVC of the pod, with the node affinity terms of its volume."""
     found = []
     for target in list_claims(case):
         name = text(part(await case.reader.get(target.kind, target.namespace, target.name) or {}, "spec"), "volumeName")

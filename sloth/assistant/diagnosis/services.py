@@ -1,4 +1,4 @@
-"""Whether a Service leads to a ready pod."""
+"""Checks whether a Service routes to a ready pod."""
 
 from __future__ import annotations
 
@@ -108,12 +108,15 @@ def _show(labels: Map) -> str:
 
 
 async def check_target_ports(reader: Reader, service: Object, pods: Sequence[Object]) -> list[Cause]:
-    """Compare each port of a Service with one of these pods."""
+    """Check each target port of a Service against one of `pods`."""
     return [cause for port in parts(service["spec"], "ports") for cause in await _check_target_port(reader, service, port, pods)]
 
 
 async def _check_target_port(reader: Reader, service: Object, port: Map, pods: Sequence[Object]) -> list[Cause]:
-    """A container may serve ports that it does not declare, so a number is wrong only if a known port is left unused."""
+    """Check that the pods serve the target of one Service port.
+
+    A container may serve ports that it does not declare, so a port number is wrong only if a known port is left unused.
+    """
     pod = next((each for each in pods if resolve_target_port(port, each)), pods[0])
     target, containers, protocol = resolve_target_port(port, pod), list_containers(pod["spec"]), port.get("protocol", "TCP")
     probed = [get_probe_port(part(each, name)) for each in containers for name in PROBES]
@@ -165,7 +168,7 @@ async def _check_target_port(reader: Reader, service: Object, port: Map, pods: S
 
 
 async def _is_asked_about(reader: Reader, pod: Object) -> bool:
-    """Tell whether a user's sentence names this pod, its workload or its Service."""
+    """Return whether the user's question names this pod, its workload or its Service."""
     if not reader.complaint.text or reader.subject is None:
         return False
     return refer(pod) in map(refer, await list_pods_of(reader, reader.subject))
@@ -190,7 +193,7 @@ async def _is_served(reader: Reader, service: Object, pod: Object, ports: Sequen
 
 
 async def _check_isolation(reader: Reader, service: Object, pod: Object) -> list[Cause]:
-    """Without a caller, only a port that is closed to all is a cause."""
+    """Report NetworkPolicies that block the Service's pods. If no caller is known, only a port closed to all is a cause."""
     policies = await list_isolating(reader, pod, "ingress")
     if not policies:
         return []

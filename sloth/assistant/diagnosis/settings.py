@@ -1,4 +1,4 @@
-"""Settings of a container that Kubernetes accepts, and that often break its program. All are possible causes."""
+"""Finds container settings that Kubernetes accepts but that often break the program. All are only possible causes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _LOGIN = re.compile(r"auth|login|password|credential|token|denied|header|\b40[13
 
 
 async def check_settings(case: Case, errors: Sequence[str]) -> list[Cause]:
-    """`errors` are the container's error lines."""
+    """Check the container's variables, mounts, ConfigMaps and Secrets. `errors` are the container's error lines."""
     said, variables = "\n".join(errors), await read_variables(case)
     causes = [*_check_variables(case, variables, said), *_check_mounts(case, said), *_check_pod(case, said)]
     for kind, reference, way in list_sources(case):
@@ -114,7 +114,7 @@ async def _check_source(case: Case, kind: str, reference: Map, way: str) -> list
 
 
 async def _check_secret_values(case: Case, reference: Map) -> list[Cause]:
-    """Find the line break that `echo WORD | base64` adds. No value leaves this function."""
+    """Find the trailing newline that `echo WORD | base64` adds to a Secret value. No value leaves this function."""
     secret = await case.reader.get("secrets", case.namespace, reference["name"]) or {}
     causes = []
     for key, encoded in part(secret, "data").items():

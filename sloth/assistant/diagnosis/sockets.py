@@ -1,4 +1,4 @@
-"""Where a pod really listens: by a probe in the pod, or else by what its program has logged."""
+"""Finds the ports on which a pod really listens, from a probe in the pod or else from the pod's log."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _LOOPBACK = re.compile(r"127\.0\.0\.1|localhost|::1\b")
 
 @dataclass(frozen=True)
 class Listening:
-    """`loopback` maps the ports that only the pod itself can call to their address. `probed`: the kernel has listed them."""
+    """The ports on which a pod listens. `loopback` maps the ports that only the pod itself can reach to their addresses.
+
+    `probed` is true if the kernel listed the ports.
+    """
 
     ports: list[int]
     loopback: dict[int, str]
@@ -30,7 +33,10 @@ class Listening:
 async def find_sockets(
     reader: Reader, pod: Map, log: Sequence[str], *, may_probe: bool = True, optional: bool = False
 ) -> Listening:
-    """A survey never runs a probe: it would start a program in pods that nobody has asked about."""
+    """Return the pod's listening ports, from a probe or else from `log`.
+
+    A survey never runs a probe, because that would start a program in pods that the user has not asked about.
+    """
     sockets = None
     if may_probe and not reader.surveyed and not pod["spec"].get("hostNetwork"):
         sockets = await _probe_ports(reader, pod, optional=optional)
@@ -47,7 +53,10 @@ async def find_sockets(
 
 
 async def _probe_ports(reader: Reader, pod: Map, *, optional: bool) -> list[Socket]:
-    """Run the probe, and note it as checked or not. A failed `optional` one rules out health only if nothing answered."""
+    """List the pod's sockets with a probe, and record whether the check succeeded.
+
+    If an `optional` probe fails, a healthy verdict is ruled out only if there was no response.
+    """
     what = f"the listening ports of pod {pod['metadata']['name']}"
     try:
         sockets = await reader.once((what, pod["metadata"]["namespace"]), lambda: reader.list_sockets(pod))

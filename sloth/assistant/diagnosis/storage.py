@@ -1,4 +1,4 @@
-"""Why a claim has no volume. The events: kubernetes, pkg/controller/volume/persistentvolume."""
+"""Explains why a PVC has no volume. The events come from kubernetes, pkg/controller/volume/persistentvolume."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ async def examine_claim(reader: Reader, claim: Object) -> list[Cause]:
 
 
 async def _check_size(reader: Reader, claim: Object) -> list[Cause]:
-    """Explain a claim that has not grown as it was told to, or cannot."""
+    """Explain a PVC that has not grown to the requested size, or that cannot be expanded."""
     status, name = part(claim, "status"), text(claim["spec"], "storageClassName")
     asked, has = text(part(part(claim["spec"], "resources"), "requests"), "storage"), text(part(status, "capacity"), "storage")
     if has and quantity(asked) > quantity(has):
@@ -49,7 +49,7 @@ async def _check_size(reader: Reader, claim: Object) -> list[Cause]:
 
 
 async def _examine_pending(reader: Reader, claim: Object, volumes: Sequence[Object] | None) -> list[Cause]:
-    """Explain a claim that has no earlier volume. `volumes` is None if the user may not list them."""
+    """Explain a pending PVC that has no released volume. `volumes` is None if the user may not list PersistentVolumes."""
     events, name = await reader.list_events(claim), claim["spec"].get("storageClassName")
     evidence = quote("event", text(events[0], "message") if events else "")
     classes = await reader.try_list("storageclasses")
@@ -105,7 +105,7 @@ async def _examine_pending(reader: Reader, claim: Object, volumes: Sequence[Obje
 
 
 async def _is_awaited(reader: Reader, claim: Object) -> bool:
-    """Whether the scheduler has looked for a volume for a pod of this claim, and found none."""
+    """Return whether the scheduler has searched for a volume for a pod that uses this PVC, and found none."""
     for pod in await reader.list("pods", claim["metadata"]["namespace"]):
         names = [part(each, "persistentVolumeClaim").get("claimName") for each in parts(pod["spec"], "volumes")]
         said = text(conditions(pod).get("PodScheduled", {}), "message")
@@ -115,7 +115,10 @@ async def _is_awaited(reader: Reader, claim: Object) -> bool:
 
 
 def _is_static(claim: Object, volumes: Sequence[Object]) -> bool:
-    """Whether the claim asks for a hand-made volume. Those need no StorageClass, and a new class would give it an empty disk."""
+    """Return whether the PVC asks for a manually created volume.
+
+    Such volumes need no StorageClass, and a new class would give the PVC an empty disk.
+    """
     spec = claim["spec"]
     name = spec.get("storageClassName")
     if name == "" or spec.get("volumeName") or spec.get("selector"):

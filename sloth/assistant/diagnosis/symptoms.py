@@ -1,4 +1,4 @@
-"""The first level of the tree: what Kubernetes says about a pod or a workload.
+"""Reads the symptoms that Kubernetes reports for a pod or a workload. This is the first step of a diagnosis.
 
 The reasons are the kubelet's and the scheduler's: kubernetes, pkg/kubelet/events/event.go and pkg/kubelet/images/types.go.
 """
@@ -26,7 +26,10 @@ _BY_EVENT: dict[str, tuple[Branch, str]] = {
 
 @dataclass(frozen=True)
 class Symptom:
-    """`branch` names the rules that look further. `previous`: the run of `container` that ended is not its latest state."""
+    """A problem that Kubernetes reports. `branch` selects the rules that investigate further.
+
+    `previous` is true if the terminated run of `container` is not the container's latest state.
+    """
 
     branch: Branch
     title: str
@@ -36,7 +39,7 @@ class Symptom:
 
 
 def find_workload_symptoms(item: Object, events: Sequence[Object]) -> list[Symptom]:
-    """What its pods do not show. `events` are its own, newest first."""
+    """Return the symptoms of a workload that its pods do not show. `events` are the workload's events, newest first."""
     found = conditions(item)
     failure = found.get("ReplicaFailure", {})
     refusal = text(failure, "message") if failure.get("status") == "True" else ""
@@ -49,7 +52,7 @@ def find_workload_symptoms(item: Object, events: Sequence[Object]) -> list[Sympt
 
 
 def group_alike(pods: Sequence[Object]) -> list[list[Object]]:
-    """Sick pods by state and images, the worst first. One of each group is looked into."""
+    """Group the unhealthy pods by state and images, worst first. One pod of each group is then examined."""
     groups: dict[tuple[str, ...], list[Object]] = {}
     for pod in pods:
         tone, words = judge(pod)
@@ -59,7 +62,7 @@ def group_alike(pods: Sequence[Object]) -> list[list[Object]]:
 
 
 def find_pod_symptoms(pod: Object, events: Sequence[Object]) -> list[Symptom]:
-    """What keeps a pod from being ready. `events` are its own, newest first."""
+    """Return the symptoms that keep a pod from being ready. `events` are the pod's events, newest first."""
     status, scheduled = part(pod, "status"), conditions(pod).get("PodScheduled", {})
     if scheduled.get("status") == "False":
         if scheduled.get("reason") == "SchedulingGated":
@@ -77,7 +80,7 @@ def find_pod_symptoms(pod: Object, events: Sequence[Object]) -> list[Symptom]:
 
 
 def list_containers(spec: Map) -> list[Map]:
-    """Init containers first."""
+    """Return all containers of a pod spec, init containers first."""
     return [*parts(spec, "initContainers"), *parts(spec, "containers")]
 
 
@@ -111,7 +114,7 @@ def _examine_container(pod: Object, container: Map, warnings: Sequence[Object]) 
 
 
 def _names_other_image(message: str, image: str) -> bool:
-    """A pod's image can be changed in place."""
+    """Return whether `message` names an image other than `image`. A pod's image can be changed in place."""
     named = message.partition('image "')[2].partition('"')[0]
     return named not in ("", image, f"{image}:latest")
 

@@ -1,4 +1,4 @@
-"""Settings of Services and NetworkPolicies that lose some or all calls although the pods are ready."""
+"""Finds settings of Services and NetworkPolicies that drop some or all requests although the pods are ready."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ async def check_routing(reader: Reader, service: Object, pods: Sequence[Object])
 
 
 async def _check_left_out(reader: Reader, service: Object, pods: Sequence[Object]) -> list[Cause]:
-    """Find another version of the program that differs in one label of the selector."""
+    """Report another version of the program that the Service excludes because one label of the selector differs."""
     selector = service["spec"]["selector"]
     for pod in await reader.list("pods", service["metadata"]["namespace"]) if len(selector) > 1 else ():
         differing = [key for key, value in selector.items() if get_labels(pod).get(key) != value]
@@ -73,7 +73,7 @@ async def _check_left_out(reader: Reader, service: Object, pods: Sequence[Object
 
 
 async def check_governing_service(reader: Reader, item: Object) -> list[Cause]:
-    """The pods of a StatefulSet have names in DNS only through the headless Service in its serviceName."""
+    """Check that a StatefulSet's serviceName is a headless Service. The pods get DNS names only through such a Service."""
     name = text(item["spec"], "serviceName")
     services = await reader.try_list("services", item["metadata"]["namespace"]) if name else None
     own = next((each for each in services or () if each["metadata"]["name"] == name), None)

@@ -1,4 +1,4 @@
-"""From an object, or the whole cluster, along the leads to the root causes.
+"""Traces a fault from one object, or from the whole cluster, along the leads to the root causes.
 
 A rule examines one object. Where the fault may lie elsewhere its cause names leads, and what is found there takes its place.
 """
@@ -62,18 +62,21 @@ _HARMLESS_YET = ("certificate-expiring", "etcd-full", "etcd-learner", "volume-lo
 
 
 async def diagnose(scope: Scope, target: Target | None) -> list[Cause]:
-    """The root causes; `target` None is the whole cluster. Raises SlothError."""
+    """Return the root causes for `target`, or for the whole cluster if `target` is None. Raises SlothError."""
     return (await investigate(scope, lambda reader: start_at(reader, target) if target else start_everywhere(reader))).causes
 
 
 async def investigate(scope: Scope, start: Callable[[Reader], Awaitable[Start]], complaint: str = "") -> Report:
-    """`start` says where to begin. `complaint` is the user's sentence. Raises SlothError."""
+    """Run a diagnosis and return the report.
+
+    `start` selects the first objects to examine, and `complaint` is the user's question. Raises SlothError.
+    """
     with name_step("Reading objects, events and logs"):
         return await investigate_with(Reader(scope, complaint), start)
 
 
 async def investigate_with(reader: Reader, start: Callable[[Reader], Awaitable[Start]]) -> Report:
-    """Investigate with this reader, and end the requests that it has left open. Raises SlothError."""
+    """Run a diagnosis with `reader`, then close the reader's open requests. Raises SlothError."""
     async with aclosing(reader):
         if outage := await reader.check_api():
             return await _report_outage(reader, outage)
@@ -104,7 +107,7 @@ async def _report_outage(reader: Reader, outage: SlothError) -> Report:
 
 
 def _is_harmless(cause: Cause) -> bool:
-    """Tell whether it breaks no pod or node. Only findings of `sloth health` that are not about machines have an area."""
+    """Return whether the cause breaks no pod or node. Only `sloth health` findings that are not about machines have an area."""
     return cause.code in _HARMLESS_YET or cause.area not in ("", "pods", "addons")
 
 
@@ -136,7 +139,7 @@ async def examine(reader: Reader, target: Target, item: Object | None) -> list[C
 
 
 async def _look_further(reader: Reader, item: Object) -> list[Cause]:
-    """Look for what no status shows."""
+    """Find faults that the object's status does not show."""
     target = refer(item)
     if not reader.is_thorough or not reader.concerns(target):
         return []
@@ -176,7 +179,7 @@ async def _follow(reader: Reader, cause: Cause, trail: tuple[Target, ...]) -> li
 
 
 def _merge(causes: Iterable[Cause]) -> list[Cause]:
-    """One finding for each cause, however many suffer from it."""
+    """Merge duplicates into one finding per cause, however many objects are affected."""
     merged: dict[tuple[str, str, str], Cause] = {}
     for cause in sorted(causes, key=lambda each: (_WEIGHTS.index(each.weight), bool(each.doubt))):
         # A controller's lease and the check of the machines tell of the same outage in different words.

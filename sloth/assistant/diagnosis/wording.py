@@ -1,4 +1,4 @@
-"""A diagnosis as data, and as the text that the terminal, the page and a model get. The text is made from the data alone."""
+"""Converts a diagnosis to data, and builds the text for the terminal, the web page and a model from that data alone."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Row = Mapping[str, Any]
 
 
 def describe_cause(cause: Cause, plan: Plan | str, withhold: Collection[str], ages: Ages | None = None) -> dict[str, Any]:
-    """`plan` may be the reason why there is none."""
+    """Return a cause as a dictionary. `plan` is the plan of the fix, or the reason why there is no plan."""
     evidence = {
         (each.source, WITHHELD if each.source in withhold else _clean(each.text)): ages.find(each.text) if ages else None
         for each in cause.evidence
@@ -120,7 +120,7 @@ def _describe_repeated(found: Sequence[Repeated], *, withheld: bool) -> list[dic
 
 
 def _clean(text: str) -> str:
-    """One line, so that nothing from the cluster can pass for a line of ours."""
+    """Mask `text` and reduce it to one printable line, so that cluster data cannot be mistaken for sloth's own output."""
     return printable(" ".join(mask(text).split()))
 
 
@@ -163,7 +163,7 @@ def _count_rest(causes: Sequence[Row]) -> str:
 
 
 def _choose_evidence(evidence: Sequence[Row]) -> list[Row]:
-    """Choose the first facts, and of a log its first and last error and its end."""
+    """Choose the evidence for a short answer: the first facts, and the log's first error, last error and final line."""
     facts = sorted((each for each in evidence if each["source"] != "log"), key=lambda each: each["source"] == "effect")
     log = list({_identify(each["text"]): each for each in evidence if each["source"] == "log"}.values())
     errors = [each for each in log if is_error(each["text"])]
@@ -189,7 +189,7 @@ def _choose_facts(data: Row, shown: Collection[str]) -> list[tuple[str, str]]:
 
 
 def _identify(line: str) -> str:
-    """Return what is the same for lines that need to be shown only once. A status of 200 and one of 503 have one shape."""
+    """Return a key that duplicate log lines share. Errors get a separate key, since a status 200 and a 503 have one shape."""
     return f"{is_error(line)} {find_shape(line)}"
 
 

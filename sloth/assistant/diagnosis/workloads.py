@@ -1,4 +1,4 @@
-"""Deployments, StatefulSets, DaemonSets, Jobs and CronJobs: what their controllers say, then their pods."""
+"""Diagnoses Deployments, StatefulSets, DaemonSets, Jobs and CronJobs from their status and their pods."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _LATELY = 86400  # seconds for which a failed Job is news
 
 
 async def list_own_pods(reader: Reader, item: Object) -> list[Object]:
-    """Selectors of workloads may overlap, so the owner's name decides."""
+    """Return the pods that `item` controls. Selectors of workloads may overlap, so the owner's name decides."""
     selector = part(part(item, "spec"), "selector")
     selector = {"matchLabels": selector} if item["kind"] == "ReplicationController" else selector
     pods = await reader.list("pods", item["metadata"]["namespace"], selector) if selector or item["kind"] == "Job" else []
@@ -53,7 +53,7 @@ async def list_own_pods(reader: Reader, item: Object) -> list[Object]:
 
 
 async def list_pods_of(reader: Reader, item: Object) -> list[Object]:
-    """Return the pods of a workload or Service, or of a CronJob's latest Job that has any. A pod is its own."""
+    """Return the pods of a workload or Service, or of a CronJob's latest Job that has pods. For a pod, return that pod."""
     kind = refer(item).kind
     if kind == "services":
         return await list_served(reader, item)
@@ -68,7 +68,7 @@ async def list_pods_of(reader: Reader, item: Object) -> list[Object]:
 
 
 async def _list_jobs(reader: Reader, cron_job: Object) -> list[Object]:
-    """Oldest first."""
+    """Return the Jobs of a CronJob, oldest first."""
     jobs = await reader.list("jobs.batch", cron_job["metadata"]["namespace"])
     own = [each for each in jobs if (controller(each) or {}).get("uid") == cron_job["metadata"]["uid"]]
     return sorted(own, key=lambda each: text(each["metadata"], "creationTimestamp"))
@@ -120,7 +120,7 @@ async def _check_refusal(case: Case, item: Object, missing: int) -> list[Cause]:
 
 
 async def _check_coverage(case: Case, wanted: int) -> list[Cause]:
-    """A DaemonSet leaves out nodes without a word. Many are meant for nodes that a cluster may not have."""
+    """Report nodes that a DaemonSet skips without any message. Many DaemonSets target nodes that a cluster may not have."""
     if not case.reader.is_thorough and wanted:
         return []
     nodes = await case.reader.list("nodes")
@@ -173,7 +173,7 @@ async def examine_job(reader: Reader, job: Object) -> list[Cause]:
 
 
 async def examine_cron_job(reader: Reader, item: Object) -> list[Cause]:
-    """Only its latest runs count: the one that is active, and the last that ended."""
+    """Diagnose a CronJob from its latest runs only: the active Job and the last finished Job."""
     if item["spec"].get("suspend"):
         return [_explain_suspension(item)]
     if _never_comes(text(item["spec"], "schedule")):

@@ -47,7 +47,10 @@ _CLUSTER = "cluster|kubernetes|k8s|kubelet|etcd|nodes?|machines?|namespaces?|con
 
 @dataclass(frozen=True)
 class Recognized:
-    """`applications` are those that the text names, also by a domain or by the name of one of their `processes`."""
+    """A parsed question about applications.
+
+    `applications` are the applications that the text names, directly, by a domain or by the name of one of their `processes`.
+    """
 
     applications: Sequence[Verdict]
     processes: Sequence[str]
@@ -93,6 +96,6 @@ def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
 
 
 def _spell(workload: str, process: str) -> str:
-    """Return the pattern of a part's names, such as `emails` for `mail`. Every database is `db`, which is a role."""
+    """Return a pattern for the names of a process, such as `emails` for `mail`. `db` is left out: it is every database's role."""
     names = re.escape(workload) if process == "db" else f"{re.escape(workload)}|e?{re.escape(process.removesuffix('s'))}(?:s|er)?"
     return rf"(?<!\S)(?:{names})(?!\S)"

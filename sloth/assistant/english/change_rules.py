@@ -1,4 +1,4 @@
-"""The wordings of intents that propose a change. Earlier rules win."""
+"""Defines the grammar rules for sentences that request a change. Earlier rules win."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Matches a sentence with rules. A rule names phrases, in any order; what they leave over is the name of an object.
+"""Matches a sentence against rules. A rule lists phrases in any order; the remaining words are the name of an object.
 
 A change is understood only if every word has its place: `do not`, `if`, `all` and `tomorrow` never have one.
 """
@@ -37,7 +37,10 @@ _NEVER_A_NAME = re.compile(
 
 @dataclass(frozen=True)
 class Rule:
-    """All of `needs` must occur, and `takes` may, also repeatedly. They are patterns of whole words; groups are values."""
+    """A grammar rule for one intent. All patterns in `needs` must occur, and patterns in `takes` may occur, also repeatedly.
+
+    The patterns match whole words, and their named groups become values.
+    """
 
     intent: str
     needs: tuple[str, ...]
@@ -48,7 +51,9 @@ class Rule:
 
 @dataclass(frozen=True)
 class Request:
-    """`words` name an object: `web`, `service web`; `it` for the last one. `unsure`: some of them may be no name at all.
+    """A parsed sentence. `words` name an object, such as `web`, `service web`, or `it` for the previous object.
+
+    `unsure` is true if some of the words may not be a name.
 
     `kind` is the word beside a pronoun, as in `that service`.
     """
@@ -64,7 +69,10 @@ class Request:
 
 
 def understand(text: str, rules: Sequence[Rule]) -> Request | None:
-    """The first rule that explains all words, if need be with typos corrected; else the first that leaves some over."""
+    """Parse `text` with the first rule that matches all words, correcting typos if needed.
+
+    Otherwise use the first rule that leaves some words unmatched.
+    """
     if len(text) > LONGEST or len(text.split()) > _MOST_WORDS:
         return None
     plain = simplify(text)
@@ -81,7 +89,7 @@ def understand(text: str, rules: Sequence[Rule]) -> Request | None:
 
 
 def find_examples(text: str, examples: Iterable[str], most: int = 3) -> list[str]:
-    """Those that share the most words with the text, and the rarest."""
+    """Return the examples most similar to `text`: those that share the most words with `text`, with rare words counting more."""
     typed = simplify(text[:LONGEST]).lower().split()
     known = {each: each.lower().split() for each in examples}
     scores = dict.fromkeys(known, 0.0)
@@ -119,7 +127,7 @@ def _match(text: str, namespace: str, rule: Rule) -> Request | None:
 
 
 def _add_name(request: Request, left: list[str], rule: Rule) -> Request | None:
-    """None unless the words that are left can be the name that the rule asks for."""
+    """Use the words in `left` as the request's object name. Return None if they cannot be the name that `rule` requires."""
     names = [word for word in left if word not in _PRONOUNS and not _KINDS.fullmatch(word)]
     if names:
         left = [word for word in left if word not in _PRONOUNS]
@@ -145,7 +153,10 @@ def _add_name(request: Request, left: list[str], rule: Rule) -> Request | None:
 
 
 def _keep_values(values: dict[str, str], found: re.Match[str]) -> bool:
-    """False if a value is given twice. Digits at the end of a group's name only tell the wordings apart."""
+    """Store the matched groups in `values`, and return False if a value conflicts with an earlier one.
+
+    Digits at the end of a group's name only distinguish alternative wordings.
+    """
     for group, value in found.groupdict().items():
         if value is not None and values.setdefault(group.rstrip("0123456789"), value) != value:
             return False

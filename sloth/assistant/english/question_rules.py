@@ -1,4 +1,4 @@
-"""The wordings of questions. Earlier rules win."""
+"""Defines the grammar rules for questions. Earlier rules win."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""All rules, and an example of each intent."""
+"""Combines all grammar rules, and lists an example sentence for each intent."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ _SHORTHANDS = {
 
 @dataclass(frozen=True)
 class Task:
-    """`text` says how to do the task, and `topic` chooses the facts that follow it."""
+    """An everyday task. `text` explains how to do the task, and `topic` selects the facts shown after the text."""
 
     words: list[str]
     text: str = ""

@@ -1,4 +1,4 @@
-"""From what people type to plain words: without politeness, contractions, punctuation and the namespace."""
+"""Normalizes a typed sentence: removes polite phrases, contractions and punctuation, and extracts the namespace."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _EVERYWHERE = re.compile(r" (?:-A|--all-namespaces|everywhere|(?:in|across|from|
 
 
 def simplify(text: str) -> str:
-    """Upper case stays, for the names and values of variables."""
+    """Normalize a sentence to plain words. Upper case is kept for the names and values of variables."""
     text = unicodedata.normalize("NFKC", text).translate({0x2018: "'", 0x2019: "'", 0x201C: '"', 0x201D: '"', 0xFEFF: None})
     text = re.sub(r"""(?<![^ =])(["'`])(.*?)\1(?![^ ,.?!])""", _join_quoted, " ".join(text.split()))
     words = [each if "=" in each else each.strip(",;!?()").rstrip(".:") for each in text.rstrip("?!. ").split()]
@@ -68,7 +68,7 @@ def split_clauses(text: str) -> list[str]:
 
 
 def split_namespace(text: str) -> tuple[str, str]:
-    """The text without its namespace, and that; `*` for all. Of two namespaces, the second stays in the text."""
+    """Return the text without its namespace, and the namespace (`*` for all). A second namespace stays in the text."""
     if found := _NAMESPACE.search(text):
         return f"{text[: found.start()]}{text[found.end() :]}".strip(), next(filter(None, found.groups())).lower()
     text, count = _EVERYWHERE.subn("", text)
@@ -83,7 +83,7 @@ def list_namespaces(text: str, known: Collection[str]) -> list[str]:
 
 
 def correct(word: str, vocabulary: Collection[str]) -> str:
-    """The only known word that is one slip of the fingers away; else the word itself. `deleted` is no slip for `delete`."""
+    """Return the only known word that is one typo away from `word`, or else `word`. `deleted` is not a typo of `delete`."""
     typed = word.lower()
     if len(typed) < 3 or typed in vocabulary or not typed.isalpha():
         return word
@@ -96,7 +96,7 @@ def correct(word: str, vocabulary: Collection[str]) -> str:
 
 
 def _is_slip(one: str, other: str) -> bool:
-    """One letter more, less or wrong, or two swapped."""
+    """Return whether two words differ by one added, missing or wrong letter, or by two swapped letters."""
     at = next((at for at, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1]), min(len(one), len(other)))
     one, other = one[at:], other[at:]
     return one[1:] in (other, other[1:]) or one == other[1:] or (one[:2] == other[1::-1] and one[2:] == other[2:])

@@ -1,4 +1,4 @@
-"""What was unusual on the nodes in the last day, and what changed in the hour before."""
+"""Reports unusual measurements on the nodes in the last day, and the changes in the hour before each anomaly."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class _Found(NamedTuple):
 
 
 async def report_anomalies(evidence: Evidence) -> Report:
-    """Raises SlothError."""
+    """Report the anomalies of the last 24 hours. Raises SlothError."""
     past = await evidence.read_past()
     found = await asyncio.to_thread(lambda: sorted(_search(past.history, evidence.now), key=lambda each: -each.anomaly.end))
     report = Report(notes=list(past.notes), sources=list(past.sources))
@@ -57,7 +57,7 @@ async def report_anomalies(evidence: Evidence) -> Report:
 
 
 def _search(history: History, now: float) -> Iterator[_Found]:
-    """The latest of each series."""
+    """Yield the latest anomaly of each series."""
     for name, node in history.nodes.items():
         for key, series in node.series.items():
             if known := _SERIES.get(key.partition(":")[0]):

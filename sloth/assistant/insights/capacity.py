@@ -1,4 +1,4 @@
-"""What if a node or a zone fails, and how many more pods fit."""
+"""Simulates the failure of a node or a zone, and counts how many more pods fit into the cluster."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _SPREAD_BY = ("kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology
 
 
 async def report_failure(evidence: Evidence, nodes: Sequence[str] = (), zone: str = "") -> Report:
-    """Raises SlothError."""
+    """Simulate the failure of `nodes` or `zone`, or by default of each single node. Raises SlothError."""
     snapshot, recorded = await evidence.require_whole(), await evidence.read_record()
     names = _choose_nodes(snapshot, nodes, zone)
     failures = await asyncio.to_thread(lambda: [fail_nodes(snapshot, names)] if names else list(fail_each_node(snapshot)))
@@ -65,7 +65,7 @@ async def report_failure(evidence: Evidence, nodes: Sequence[str] = (), zone: st
 
 
 def _choose_nodes(snapshot: Snapshot, nodes: Sequence[str], zone: str) -> list[str]:
-    """A name that is no node's may be a zone's."""
+    """Return the names of the selected nodes. A name that matches no node may be a zone or region."""
     found = set()
     for name in (*nodes, *([zone] if zone else [])):
         is_node = name in snapshot.nodes and name in nodes
@@ -122,7 +122,7 @@ def _shorten(lines: list[str]) -> list[str]:
 
 
 def _find_needed_nodes(snapshot: Snapshot, failure: Failure) -> tuple[str, int]:
-    """A node, and how many more of its kind give all pods a place. In a zone that fails, new nodes would fail too."""
+    """Return an existing node, and how many more such nodes all pods need. New nodes in a failed zone would fail too."""
     hit = {snapshot.nodes[name].pool for name in failure.nodes}
     usable = [x for x in snapshot.nodes.values() if x.name not in failure.nodes or len(failure.nodes) == 1]
     models = sorted({each.pool: each for each in usable}.values(), key=lambda x: (x.is_control_plane, x.pool not in hit))
@@ -157,7 +157,10 @@ def _describe_return(pod: Pod) -> str:
 
 
 def _spread(key: Key, item: Object, snapshot: Snapshot, failed: Sequence[str]) -> Mend | None:
-    """A preference, not a demand: a strict spread would keep pods from moving after the failure."""
+    """Build a fix that spreads a Deployment's pods.
+
+    The spread is only a preference, because a strict spread would keep pods from moving after the failure.
+    """
     if parts(item["spec"]["template"]["spec"], "topologySpreadConstraints") or "affinity" in item["spec"]["template"]["spec"]:
         spread = {}
     else:
@@ -178,7 +181,7 @@ def _spread(key: Key, item: Object, snapshot: Snapshot, failed: Sequence[str]) -
 
 
 async def report_fit(evidence: Evidence, what: Target | Mapping[str, str]) -> Report:
-    """Raises SlothError."""
+    """Report how many more pods fit. `what` is a workload, a pod, or resource requests. Raises SlothError."""
     snapshot = await evidence.require_whole()
     if isinstance(what, Target):
         pod, title = await _describe_copy(evidence, what, snapshot), f"of {what}"

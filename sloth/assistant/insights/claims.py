@@ -1,4 +1,4 @@
-"""Finds the history of each claim, and how to give one more room."""
+"""Finds the usage history of a PVC, and proposes how to expand the PVC."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _GROWTH, _GIB = 1.5, 1 << 30
 
 
 def find_series(claim: Object, history: History) -> Series:
-    """Join what the nodes have noted, since a volume moves with its pod. Without history it has no points."""
+    """Return the usage history of a PVC. Samples from all nodes are joined, since a volume moves with its pod.
+
+    Without history, the series has no points.
+    """
     key = f"volume:{text(part(claim, 'spec'), 'volumeName')}"
     pieces = [node.series[key] for node in history.nodes.values() if key in node.series]
     latest = max(pieces, key=lambda piece: piece.points[-1][0], default=Series())
@@ -30,7 +33,7 @@ def find_series(claim: Object, history: History) -> Series:
 
 
 def expand_claim(claim: Object, classes: Sequence[Object]) -> tuple[Mend | None, str]:
-    """Return the fix with what it means, or why there is none."""
+    """Return a fix that expands the PVC and a note on the consequences, or None and the reason why there is no fix."""
     spec, meta = part(claim, "spec"), claim["metadata"]
     requested = quantity(part(part(spec, "resources"), "requests").get("storage"))
     size = quantity(part(part(claim, "status"), "capacity").get("storage")) or requested

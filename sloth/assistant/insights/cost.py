@@ -1,4 +1,4 @@
-"""What the machines cost, and for whom."""
+"""Reports the cost of the machines by namespace, workload or pool."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class CostReport(Cost):
 
 
 async def report_cost(evidence: Evidence, by: Grouping) -> CostReport:
-    """With a namespace in the scope, only its pods are shown, and no idle line. Raises SlothError."""
+    """Break down the machines' cost. If the scope has a namespace, show only its pods and no idle line. Raises SlothError."""
     snapshot, namespace = await evidence.read_snapshot(), evidence.scope.namespace
     cost, notes = await asyncio.to_thread(divide_cost, snapshot, by, namespace), []
     if not await evidence.sees_all():

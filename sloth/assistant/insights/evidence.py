@@ -1,4 +1,4 @@
-"""What analytics know of a cluster: its objects, its record, and its history. Each is read once, and only if needed."""
+"""Reads the data for analytics: the cluster's objects, state and usage history. Each is read once, and only if needed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sloth.runtime.spec import state_of
 
 @dataclass(frozen=True)
 class Past:
-    """`sources` and `notes` are for people. `kubelets` has settings by node."""
+    """The usage history of a cluster. `sources` and `notes` are shown to the user. `kubelets` has the settings by node."""
 
     history: History = field(default_factory=History)
     sources: tuple[str, ...] = ()
@@ -37,7 +37,7 @@ class Past:
 
 @dataclass(frozen=True)
 class Recorded:
-    """A cluster of sloth's, as its last `up` left it. `notes` say why list prices are missing."""
+    """A cluster that sloth created, as the last `sloth up` left it. `notes` explain missing list prices."""
 
     record: Record
     spec: ClusterSpec
@@ -52,7 +52,7 @@ class Recorded:
         return self.record.placements(pool.provider).get(node, {}) if pool else {}
 
     def find_price(self, node: str) -> Money | None:
-        """What the spec says goes before what the cloud said."""
+        """Return the price of a node. A price in the spec takes precedence over the cloud's price."""
         pool, place = self.find_pool(node), self.find_placement(node)
         if pool and pool.price:
             return parse_money(pool.price)
@@ -60,7 +60,9 @@ class Recorded:
 
 
 class Evidence:
-    """`machines`: whether record and nodes may be read; by default only for the owner. Methods raise SlothError.
+    """Reads and caches the cluster data for one report.
+
+    `machines` says whether the state and the nodes may be read; by default, only the owner may. Methods raise SlothError.
 
     `read_kept` stands in for `read_nodes`, for a server that keeps its result.
     """
@@ -73,7 +75,7 @@ class Evidence:
         self._read_kept = read_kept or (lambda: read_nodes(scope))
 
     async def list(self, kind: str) -> list[Object]:
-        """Of all namespaces, or else of the user's own."""
+        """List the objects of `kind` in all namespaces, or else in the user's own namespace."""
         found = await self.reader.try_list(kind)
         return found if found is not None else await self.reader.list(kind, self.scope.namespace or self.scope.client.namespace)
 
@@ -81,7 +83,10 @@ class Evidence:
         return None not in await asyncio.gather(self.reader.try_list("nodes"), self.reader.try_list("pods", EVERYWHERE))
 
     async def read_snapshot(self) -> Snapshot:
-        """Without nodes for a user who does not see all pods: their shares of the nodes would be wrong."""
+        """Return a snapshot of the cluster.
+
+        Nodes are left out if the user cannot see all pods, because the pods' shares of the nodes would be wrong.
+        """
 
         async def read() -> Snapshot:
             kinds = ["pods", "poddisruptionbudgets"]
@@ -105,7 +110,7 @@ class Evidence:
         return await self.reader.once("record", lambda: asyncio.to_thread(_load_priced, self.scope.options))
 
     async def read_past(self) -> Past:
-        """From the nodes and from Prometheus, as far as each is there."""
+        """Return the usage history, merged from the nodes and from Prometheus where each is available."""
 
         async def read() -> Past:
             own, (name, other, trouble) = await asyncio.gather(self._read_nodes(), read_prometheus(self.reader, self.now))
@@ -123,7 +128,7 @@ class Evidence:
 
 
 async def read_nodes(scope: Scope) -> Past:
-    """The history that the nodes keep. The caller has checked the right to it."""
+    """Read the usage history that the nodes store. The caller must have checked the permission."""
     if scope.cluster.is_demo:
         texts = await scope.client.ask(Request("GET", "/demo/history"))
         return Past(await asyncio.to_thread(parse_histories, texts, time.time()), ("simulated nodes",))
@@ -131,7 +136,7 @@ async def read_nodes(scope: Scope) -> Past:
 
 
 async def read_over_ssh(options: Options, seconds: int = SPAN) -> Past:
-    """What could not be read is in the notes."""
+    """Read the usage history from the nodes over SSH. The result's notes list anything that could not be read."""
     from sloth.operations.history.actions import read_history  # with paramiko and the providers
 
     try:

@@ -1,4 +1,4 @@
-"""Findings, and how their mends become plans."""
+"""Defines reports and their findings, and creates plans from the findings' fixes."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ class Report:
 
 
 async def plan_finding(scope: Scope, report: Report, name: str) -> Plan:
-    """Raises SlothError, ManyErrors."""
+    """Create the plan for the fix of the finding with the ID `name`. Raises SlothError or ManyErrors."""
     if name not in report.mends:
         known = ", ".join(report.mends) or "none"
         summary = f"finding {name[:20]} not found, or it has no plan"
@@ -109,7 +109,10 @@ async def plan_finding(scope: Scope, report: Report, name: str) -> Plan:
 
 
 async def add_plans(scope: Scope, report: Report, wanted: str = "") -> Report:
-    """For the `wanted` finding, else for the first few. A rehearsal takes seconds, so only one of them may need one."""
+    """Add a plan to the `wanted` finding, or else to the first few findings.
+
+    A dry run takes seconds, so at most one of the plans may need a dry run.
+    """
     if wanted:
         plan = await plan_finding(scope, report, wanted)
         report.findings = [replace(each, plan=plan) for each in report.findings if each.id == wanted]

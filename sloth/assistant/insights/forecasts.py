@@ -1,4 +1,4 @@
-"""When disks, claims, memory, pods and etcd are full, and what helps."""
+"""Forecasts when disks, PVCs, memory, pod capacity and etcd will be full, and proposes fixes."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _URGENT = 7  # days
 
 
 async def report_forecasts(evidence: Evidence) -> Report:
-    """Raises SlothError."""
+    """Report when disks, PVCs, memory, pod capacity and etcd will be full. Raises SlothError."""
     past, recorded, snapshot = await asyncio.gather(evidence.read_past(), evidence.read_record(), evidence.read_snapshot())
     nodes = {each["metadata"]["name"]: each for each in await evidence.reader.list("nodes")}
     outlooks = await asyncio.to_thread(lambda: list(_predict(past, nodes, recorded, evidence.now)))
@@ -95,7 +95,7 @@ def _predict_claims(past: Past, claims: Mapping[str, Object], now: float) -> Ite
 
 
 def _build_outlook(what: str, series: Series, limit: float, now: float) -> Outlook:
-    """Chart what the forecast is made of: the daily peaks, or for a runaway the last two days."""
+    """Forecast one series, and chart the forecast's input: the daily peaks, or the last two days if growth is rapid."""
     forecast = predict_full(series.points, limit, now)
     if forecast.hours is None:
         shown = {round(now + day * DAY): peak for day, peak in find_daily_peaks(series.points, now).items()}
@@ -184,7 +184,7 @@ def _raise_quota(quota: float) -> Mend | None:
 
 
 def _find_leak(outlook: Outlook, past: Past, snapshot: Snapshot) -> tuple[Key, float] | None:
-    """The workload whose pod explains at least half of the node's growth, with its own growth a day."""
+    """Return the workload whose pod explains at least half of the node's memory growth, and that pod's growth per day."""
     pods = {(x.namespace, x.name): x.workload for x in snapshot.by_node[outlook.node] if x.workload.kind in WORKLOADS.values()}
     days: dict[tuple[str, str, str], dict[int, float]] = defaultdict(dict)
     for each in past.history.containers:

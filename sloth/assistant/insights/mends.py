@@ -1,4 +1,4 @@
-"""Mends that several kinds of findings end in."""
+"""Builds the fixes that several kinds of findings share."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from sloth.model.words import pluralize
 
 
 def grow_pool(recorded: Recorded | None, node: str, count: int = 1) -> tuple[Mend | None, str]:
-    """More nodes like this one, and their price. Not for existing hosts, nor where an autoscaler can still add them."""
+    """Return a fix that adds `count` nodes like `node`, and their price.
+
+    There is no fix for a pool of existing hosts, or if an autoscaler can still add the nodes.
+    """
     pool = recorded.find_pool(node) if recorded else None
     if not recorded or not pool or pool.hosts:
         return None, ""
@@ -30,12 +33,12 @@ def grow_pool(recorded: Recorded | None, node: str, count: int = 1) -> tuple[Men
 
 
 def can_edit(key: Key, item: Object) -> bool:
-    """Not if an operator, or the next `sloth up`, would take the change back."""
+    """Return whether a workload can be edited without an operator or the next `sloth up` reverting the change."""
     return key.namespace != "kube-system" and not controller(item) and ADDON not in part(item["metadata"], "labels")
 
 
 def can_replace(recorded: Recorded | None, snapshot: Snapshot, node: str) -> bool:
-    """Whether a new machine under this name loses no data that Kubernetes knows of."""
+    """Return whether `node` can be replaced without losing data that Kubernetes knows of."""
     pool = recorded.find_pool(node) if recorded else None
     if not recorded or not pool or pool.hosts or pool.options.get("volumes") or node not in snapshot.nodes:
         return False
@@ -50,6 +53,6 @@ def replace_node(node: str, why: str) -> Mend:
 
 
 def roll(verb: str, title: str, workload: Key) -> Mend:
-    """`verb`: `restart` or `undo`."""
+    """Build a fix that restarts or rolls back a workload. `verb` is `restart` or `undo`."""
     change = RunOperation(verb=f"rollout-{verb}", values=workload._asdict())
     return Mend(title=f"{title} {name_subject(workload)}", changes=(change,))

@@ -1,4 +1,4 @@
-"""Fewer or cheaper machines for pools of workers."""
+"""Suggests fewer or cheaper machines for worker pools."""
 
 from __future__ import annotations
 
@@ -25,7 +25,11 @@ from sloth.model.spec import PoolSpec
 
 
 async def suggest_machines(evidence: Evidence, report: Report) -> None:
-    """Only for a cluster in order: a node that is down or a pod that waits makes the others look idle. Raises SlothError."""
+    """Add suggestions for fewer or cheaper machines to `report`.
+
+    Only a healthy cluster is evaluated, because a node that is down or a pending pod makes the other nodes look idle. Raises
+    SlothError.
+    """
     snapshot, recorded, past = await evidence.read_snapshot(), await evidence.read_record(), await evidence.read_past()
     if any(not each.ready or each.cordoned for each in snapshot.nodes.values()) or snapshot.by_node[""]:
         report.notes.append("Machines were not evaluated: a node is not ready or cordoned, or a pod waits for one.")

@@ -1,4 +1,4 @@
-"""List prices for machines that have none in the record."""
+"""Looks up list prices for machines that have no price in the state."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from sloth.runtime.price_list import find_prices
 
 
 def add_list_prices(record: Record, spec: ClusterSpec) -> tuple[Record, list[str]]:
-    """A copy with prices in its placements, and why some could not be read. Spot machines have no list price. Blocks."""
+    """Return a copy of `record` with list prices in its placements, and notes on prices that could not be read.
+
+    Spot machines have no list price. This call blocks.
+    """
     pools = {each.name: each for each in spec.pools if not each.price and not each.options.get("spot")}
     failures: dict[str, str] = {}
     for lease in (each for each in record.leases if each.pool in pools):

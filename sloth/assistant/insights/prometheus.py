@@ -1,4 +1,4 @@
-"""History from a Prometheus in the cluster, asked through the API server with the user's own rights."""
+"""Reads the usage history from a Prometheus in the cluster, through the API server and with the user's own permissions."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _CONTAINERS = (
 
 
 async def read_prometheus(reader: Reader, now: float) -> tuple[str, History, list[str]]:
-    """Its name, its history, and what went wrong. All are empty if there is none."""
+    """Return the name of the cluster's Prometheus, its history, and any errors. All are empty if there is no Prometheus."""
     listed = await asyncio.gather(*(reader.list("services", each) for each in _NAMESPACES))
     service = next((x for some in listed for name in _SERVICES for x in some if x["metadata"]["name"] == name), None)
     if not service or not (ports := [each["port"] for each in parts(service["spec"], "ports")]):
@@ -75,7 +75,7 @@ async def read_prometheus(reader: Reader, now: float) -> tuple[str, History, lis
 
 
 async def query_history(query: Query, now: float, names: Mapping[str, str]) -> History:
-    """`names` of nodes by their addresses, for series without a label `node`."""
+    """Query the usage history. `names` maps addresses to node names, for series without a `node` label."""
 
     async def fetch(text: str, start: float, end: float, step: int) -> list[tuple[Object, list[Point]]]:
         answer = await query({"query": text, "start": f"{start:.0f}", "end": f"{end:.0f}", "step": str(step)})

@@ -1,4 +1,4 @@
-"""The reports with findings, by name."""
+"""Builds the report that a request names: forecast, anomalies, suggestions, failure or fit."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Question:
 
 
 async def build_report(evidence: Evidence, question: Question) -> Report:
-    """Without plans. Raises SlothError."""
+    """Build the report that `question` asks for, without plans. Raises SlothError."""
     if question.report == "failure":
         return await report_failure(evidence, question.without)
     if question.report != "fit":

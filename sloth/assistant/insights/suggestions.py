@@ -1,4 +1,4 @@
-"""Requests, autoscalers and machines that fit the history."""
+"""Suggests resource requests, autoscalers and machines that fit the usage history."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from sloth.model.words import pluralize
 
 
 async def report_suggestions(evidence: Evidence) -> Report:
-    """Raises SlothError."""
+    """Report the resource requests, autoscalers and machines that would fit the usage history. Raises SlothError."""
     past, snapshot, namespace = await evidence.read_past(), await evidence.read_snapshot(), evidence.scope.namespace
     listed = await asyncio.gather(*map(evidence.list, (*WORKLOADS.values(), "horizontalpodautoscalers")))
     workloads = {key_of(kind, item): item for kind, some in zip(WORKLOADS.values(), listed, strict=False) for item in some}
@@ -60,7 +60,10 @@ async def report_suggestions(evidence: Evidence) -> Report:
 
 
 def _read_autoscaler(item: Object) -> tuple[Key, set[str]]:
-    """Its workload, and the requests to leave alone: it aims at a share of them, so others would be another number of pods."""
+    """Return an autoscaler's workload, and the resources whose requests must not change.
+
+    The autoscaler targets a percentage of these requests, so other requests would change the number of pods.
+    """
     target = item["spec"]["scaleTargetRef"]
     metrics = [part(each, field) for each in parts(item["spec"], "metrics") for field in ("resource", "containerResource")]
     shares = {each["name"] for each in metrics if part(each, "target").get("type") == "Utilization"}

@@ -1,4 +1,4 @@
-"""Reports as plain text."""
+"""Formats reports as plain text."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MOST_FINDINGS, _MOST_ROWS = 20, 40
 
 
 def format_amount(value: float, unit: Unit) -> str:
-    """`1.5 GiB`, `0.25 cores`, `12`, `40 %`."""
+    """Format a value with its unit, such as `1.5 GiB`, `0.25 cores`, `12` or `40 %`."""
     if unit == "bytes":
         size, name = next((x for x in ((1 << 40, "TiB"), (1 << 30, "GiB")) if value >= x[0]), (1 << 20, "MiB"))
         return f"{value / size:.{1 if value < 100 * size else 0}f} {name}"
@@ -26,7 +26,7 @@ def format_amount(value: float, unit: Unit) -> str:
 
 
 def name_series(outlook: Outlook) -> str:
-    """`the disk of work-2`."""
+    """Return a readable name for the forecast resource, such as `the disk of work-2`."""
     if outlook.claim:
         return f"the PVC {outlook.claim}"
     disk = f"the disk{'' if outlook.mount == '/' else f' {outlook.mount}'} of {outlook.node}"
@@ -35,7 +35,7 @@ def name_series(outlook: Outlook) -> str:
 
 
 def format_when(forecast: Forecast) -> str:
-    """`is full in 35 to 37 days`."""
+    """Describe when the resource will be full, such as `is full in 35 to 37 days`."""
     if forecast.hours is not None:
         return "is full within an hour" if forecast.hours < 1 else f"is full in about {format_hours(forecast.hours)}"
     if forecast.early is None or forecast.late is None:
@@ -46,7 +46,7 @@ def format_when(forecast: Forecast) -> str:
 
 
 def format_hours(hours: float) -> str:
-    """`5 hours`, `3 days`."""
+    """Format a duration in hours or days, such as `5 hours` or `3 days`."""
     return pluralize(max(1, round(hours)), "hour") if hours < 48 else pluralize(round(hours / 24), "day")
 
 
@@ -55,7 +55,10 @@ def format_table(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> li
 
 
 def format_report(report: Report, extend: Callable[[Finding], Sequence[str]] | None = None, table: Sequence[str] = ()) -> str:
-    """`extend` gives further lines for a finding; with it, all findings are shown. `table` has the outlooks."""
+    """Format a report as text. `extend` returns extra lines for a finding; if it is given, all findings are shown.
+
+    `table` has the lines of the forecast table.
+    """
     shown = report.findings if extend else report.findings[:_MOST_FINDINGS]
     blocks = [[report.summary], *([*_format_finding(each), *(extend(each) if extend else ())] for each in shown)]
     blocks.append([f"… and {len(report.findings) - len(shown)} more"] if len(shown) < len(report.findings) else [])
@@ -90,7 +93,7 @@ def _explain_silence(outlooks: Sequence[Outlook]) -> Iterator[str]:
 
 
 def format_cost(report: CostReport, draw: Callable[[float], str] | None = None) -> str:
-    """`draw` gives a bar for a share of the whole. Without any price there is no column for it."""
+    """Format a cost table. `draw` returns a bar for a share of the total. The price column is left out if no price is known."""
     rows = [[report.by.upper(), "CPU", "MEMORY", "A MONTH", ""]]
     for line in report.lines:
         money = format_sums(line.monthly) + (" + unknown" if line.partial else "") if line.monthly else "unknown"

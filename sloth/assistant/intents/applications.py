@@ -1,4 +1,4 @@
-"""Decides whether a question is about an application, and answers from the verdict or with the intent for the right part."""
+"""Decides whether a question is about an application, and answers from its verdict or with the intent for one of its parts."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ _TITLES = {"changed": "changes", "describe": "settings", "top": "CPU and memory"
 
 
 async def answer_about_applications(question: Question, *, may_guess: bool) -> Answer | None:
-    """Return None if the question is about something else. Unless it `may_guess`, all words must be known. Raises SlothError."""
+    """Answer a question about applications, or return None if the question is about something else.
+
+    Unless `may_guess` is true, all words must be known. Raises SlothError.
+    """
     request, text = question.request, question.text
     is_order = bool(request.changes or starts_with_order(text))
     if len(text) > LONGEST or not (may_guess or (not is_order and _is_worth_reading(request, text))):
@@ -100,7 +103,10 @@ def _recall(question: Question, known: Sequence[Verdict]) -> list[Verdict]:
 
 
 def _is_worth_reading(request: Request, text: str) -> bool:
-    """Spare the requests for a sentence that a rule explains, and that has no word for an application or its topics."""
+    """Return whether the sentence may be about an application.
+
+    This avoids API requests for a sentence that a rule matches and that has no word for an application or its topics.
+    """
     if request.intent not in ("", *_OF_ONE_PART, *_OF_CLUSTER) or _DEFINITION.match(text):
         return False
     found = recognize(text, ())
@@ -138,12 +144,18 @@ def _choose_topic(request: Request, found: Recognized) -> str:
 
 
 def _has_reliable_intent(request: Request) -> bool:
-    """The rules take `uses` for a question about load, and `sent` for a typo of `spent`."""
+    """Return whether the parsed intent can be trusted.
+
+    The rules mistake `uses` for a question about load, and `sent` for a typo of `spent`.
+    """
     return request.intent in _OF_ONE_PART and request.intent not in ("why", "top") and not request.is_corrected
 
 
 def _fits(topic: str, processes: Sequence[Process]) -> bool:
-    """Return False if the states of the parts say more: for a diagnosis of several parts, or the log of a job without a run."""
+    """Return whether `topic` is more useful than the states of the parts.
+
+    It is not for a diagnosis of several parts, or for the log of a job that has not run.
+    """
     if topic == "why":
         return len(processes) == 1 and processes[0].role != "job"
     return topic not in _OF_ONE_PART or any(each.role != "job" or each.last_run or topic != "logs" for each in processes)

@@ -1,4 +1,4 @@
-"""Offers readings of a sentence that no rule covers: short sentences that are understood, about the objects that it names."""
+"""Suggests interpretations of a sentence that no rule matches: short valid sentences about the objects that it names."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from sloth.model.secret import mask
 
 
 class _Offer(NamedTuple):
-    """A question comes first if the sentence has its `cue`. A change is offered only then."""
+    """A sentence to suggest. A question is listed first if the user's text matches `cue`; a change is offered only then."""
 
     sentence: str
     kinds: tuple[str, ...]  # none for all objects
@@ -49,7 +49,7 @@ _FEW, _MOST = 4, 8  # readings: questions without a cue fill up to the first
 
 
 class UnreadError(UsageError):
-    """A sentence that is not understood, with the `readings` to choose from."""
+    """Raised for a sentence that is not understood. `readings` are the interpretations that the user can choose from."""
 
     def __init__(self, text: str, readings: Sequence[str] = ()) -> None:
         self.readings = tuple(readings)
@@ -70,7 +70,7 @@ class UnreadError(UsageError):
 
 
 def list_readings(text: str, mentions: Mentions) -> list[str]:
-    """List the likeliest first. None of them deletes an object."""
+    """List possible interpretations of `text`, the most likely first. No interpretation deletes an object."""
     plain = simplify(text[:LONGEST]).lower()
     may_change = len(text) <= LONGEST and not _RESERVATION.search(plain)
     clauses = dict(_list_clauses(text, mentions)) if may_change else {}
@@ -91,12 +91,12 @@ def list_readings(text: str, mentions: Mentions) -> list[str]:
 
 
 def spell_target(target: Target) -> str:
-    """Spell an object as in a sentence: `deployment shop/web`."""
+    """Format an object as it is written in a sentence, such as `deployment shop/web`."""
     return str(target).lower()
 
 
 def _list_clauses(text: str, mentions: Mentions) -> Iterator[tuple[str, Target]]:
-    """Yield each part of `A and B` that is understood by itself, with the namespace that the whole has named."""
+    """Yield each clause of `A and B` that can be parsed alone, with the namespace that the whole sentence names."""
     clauses = split_clauses(text)
     if len(clauses) < 2 or re.search("=[\"'`]", text) or is_secret_value(text) or not text.isprintable():
         return

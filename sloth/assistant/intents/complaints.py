@@ -1,4 +1,4 @@
-"""What no rule explains may still describe a fault: `web has been in Init for ages`. A diagnosis only reads, so it is tried."""
+"""Tries a diagnosis, which is read-only, on a sentence that no rule matches, such as `web has been in Init for ages`."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _QUESTION = re.compile(r"(?:what|which|how|is|are|does|do|did|can|should)\b")
 
 
 def is_misread_order(text: str, request: Request) -> bool:
-    """Whether the rule of a question has taken an order, as in `delete failing pods` and `upgrade to 1.35`."""
+    """Return whether a question rule matched a request for a change, as in `delete failing pods` or `upgrade to 1.35`."""
     verb = _ORDER.match(simplify(text).lower())
     if request.changes or not verb or verb[0] == "backup":  # a usual name
         return False
@@ -58,7 +58,10 @@ def reports_trouble(text: str) -> bool:
 
 
 def _has_order(text: str, mentions: Mentions) -> bool:
-    """Who asks for a cause uses verbs to describe it, so there only the first word of a clause counts."""
+    """Return whether the text requests a change.
+
+    A question about a cause uses verbs to describe the fault, so in such a question only the first word of a clause counts.
+    """
     plain = simplify(text).lower()
     if _LIMITED_FIX.search(plain) or starts_with_order(text):
         return True
@@ -67,7 +70,11 @@ def _has_order(text: str, mentions: Mentions) -> bool:
 
 
 async def answer_complaint(question: Question, mentions: Mentions) -> Answer | None:
-    """None unless the text speaks of trouble, asks if an object is well, or tells of one that is not. Raises SlothError."""
+    """Answer a free sentence with a diagnosis.
+
+    Return None unless the text describes a fault, asks whether an object is healthy, or mentions an unhealthy object. Raises
+    SlothError.
+    """
     plain = simplify(question.text).lower()
     if _has_order(question.text, mentions) or _OTHER_QUESTION.match(plain):
         return None

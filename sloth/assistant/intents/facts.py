@@ -1,4 +1,4 @@
-"""Intents that ask about the cluster: usage, rights, versions, certificates, backups, drift. All raise SlothError."""
+"""Intents that ask about the cluster: usage, permissions, versions, certificates, backups and drift. All raise SlothError."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ async def show_top(question: Question) -> Answer:
 
 
 async def _read_access(question: Question) -> tuple[str, Resource, str, str]:
-    """Verb, kind, subresource and namespace."""
+    """Return the verb, kind, subresource and namespace of a question about permissions."""
     verb, words = question.get("verb").lower(), question.request.words
     subresource = "exec" if verb == "exec" else "log" if words in ("logs", "pod logs") else ""
     if not (kind := await find_kind(question, "pods" if subresource else words)):
@@ -79,7 +79,7 @@ async def list_allowed(question: Question) -> Answer:
 
 
 async def list_subjects(client: AsyncClient, verb: str, kind: Resource, subresource: str, namespace: str) -> Answer:
-    """List who may do this, by the rules of RBAC (kubernetes.io, "Using RBAC Authorization")."""
+    """List the subjects that RBAC allows to use `verb` on `kind` (see kubernetes.io, "Using RBAC Authorization")."""
     what = "/".join(filter(None, (kind.plural, subresource)))
     reads = [client.list(each, namespace) for each in ("roles", "rolebindings")] if kind.namespaced else []
     found = await asyncio.gather(client.list("clusterroles"), client.list("clusterrolebindings"), *reads)

@@ -18,7 +18,7 @@ _MOST_CHANGES = 30
 
 
 async def _narrow(question: Question) -> Scope:
-    """To the namespace that was named, or that of the object."""
+    """Return the scope narrowed to the namespace that the question names, or to the namespace of the named object."""
     namespace = question.request.namespace or question.scope.namespace
     if question.names_object and not await find_kind(question, question.request.words):
         try:

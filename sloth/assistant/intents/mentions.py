@@ -22,20 +22,23 @@ _MOST_NAMESPACES = 4
 
 @dataclass(frozen=True)
 class Mentions:
-    """`objects` has, for each name in the sentence, all that it may mean. They are in `namespaces`, or named with their own."""
+    """The objects and namespaces that a sentence names. `objects` lists every possible match for each name.
+
+    Each match is in `namespaces`, or was named with its own namespace.
+    """
 
     objects: Sequence[Sequence[Target]] = ()
     namespaces: Sequence[str] = ()
 
     @property
     def targets(self) -> list[Target]:
-        """The objects, or else the namespaces."""
+        """The mentioned objects, or the mentioned namespaces if there are no objects."""
         objects = dict.fromkeys(target for meanings in self.objects for target in meanings)
         return list(objects) or [Target("namespaces", "", name) for name in self.namespaces]
 
 
 async def find_mentions(scope: Scope, text: str) -> Mentions:
-    """Raises SlothError; UsageError for a namespace that is not found."""
+    """Find the objects and namespaces that `text` names. Raises SlothError, or UsageError if a namespace is not found."""
     resources = [resource for resource in map(find_builtin, _KINDS) if resource]
     known = await list_targets(scope, resources)
     visible = {target.name if target.kind == "namespaces" else target.namespace for target in known} - {""}
@@ -66,13 +69,13 @@ async def _find_namespaces(scope: Scope, text: str, visible: Collection[str]) ->
 
 
 def _list_words(text: str) -> list[str]:
-    """Put quoted names first: in "my web app 'cart'", `web` may be a name only by chance."""
+    """List the words that may be names, quoted names first. In "my web app 'cart'", `web` may be a name only by chance."""
     words = [*_QUOTED.findall(text), *re.findall(_NAME, text)]
     return list(dict.fromkeys(address[1] if (address := _ADDRESS.search(word)) else word for word in words))
 
 
 def _index(known: Sequence[Target]) -> dict[str, list[Target]]:
-    """Map each spelling to its objects. Of those in one namespace, the first kind is meant."""
+    """Map each way to write a name to the matching objects. Within one namespace, the first kind wins."""
     index: dict[str, dict[str, Target]] = {}
     for target in known:
         resource = find_builtin(target.kind)

@@ -1,4 +1,4 @@
-"""A request in its conversation, and the objects that it names."""
+"""Holds a parsed request with the context of its conversation, and resolves the objects that the request names."""
 
 from __future__ import annotations
 
@@ -18,12 +18,14 @@ WITH_LOGS = (*WORKLOADS[:3], "jobs.batch", "pods", "services")
 
 
 class NotUnderstoodError(Exception):
-    """A word of the sentence has no place in the answer, or what the grammar took for a name is none."""
+    """Raised if the answer would ignore a word of the sentence, or if a word that the grammar took for a name is not a name."""
 
 
 @dataclass
 class Question:
-    """`subject` is what `it` means, in words; finding an object changes it. `notes` name what was guessed.
+    """A parsed request in its conversation.
+
+    `subject` names the object that `it` refers to, and changes whenever an object is found. `notes` say what was guessed.
 
     `text` is the sentence as it was typed.
     """
@@ -42,7 +44,7 @@ class Question:
         return bool(self.request.words) and (self.request.words != "it" or bool(self.subject))
 
     def spell(self, words: str = "") -> str:
-        """The words for `find_target`. Raises UsageError, NotUnderstoodError."""
+        """Return the words to pass to `find_target`. Raises UsageError or NotUnderstoodError."""
         words = words or self.request.words
         if words in ("", "it"):
             if self.request.namespace and not self.subject.endswith(f" in {self.request.namespace}"):
@@ -55,7 +57,7 @@ class Question:
         return f"{words} in {namespace}" if namespace not in ("", "*") else words
 
     async def find(self, kinds: Collection[str] = (), words: str = "", *, guess: bool = True) -> Target:
-        """Raises SlothError, NotUnderstoodError."""
+        """Resolve the object that the question names, and make it the subject. Raises SlothError or NotUnderstoodError."""
         if self.request.unsure and not words:
             target = await self._find_among_words(kinds)
         else:
@@ -76,11 +78,11 @@ class Question:
         self.subject = f"{target.kind}/{target.name}" + (f" in {target.namespace}" if target.namespace else "")
 
     async def read(self, target: Target) -> Object:
-        """Raises ApiError."""
+        """Fetch the object from the API server. Raises ApiError."""
         return await self.scope.client.get(target.kind, target.name, target.namespace or None)
 
     async def propose(self, title: str, *changes: Change) -> Answer:
-        """Raises SlothError, ManyErrors."""
+        """Create a plan for `changes`, and return the plan as an answer. Raises SlothError or ManyErrors."""
         from sloth.fleet.plans.propose import propose  # questions need none of it
 
         try:
@@ -92,7 +94,7 @@ class Question:
         return Answer(kind="plan", text="", plans=(plan,))
 
     async def _fits_order(self, target: Target) -> bool:
-        """False if a word would be dropped: `shop` of `drain work-1 in shop`, or `pods` of `delete its pods`."""
+        """Return False if the change would ignore a word: `shop` in `drain work-1 in shop`, or `pods` in `delete its pods`."""
         request = self.request
         if request.namespace and not target.namespace and request.intent != "fix":
             return False
@@ -101,7 +103,7 @@ class Question:
         return await is_named_kind(self.scope, f"{request.kind} name", target)
 
     async def _find_among_words(self, kinds: Collection[str]) -> Target:
-        """Several words are one name only if all of them spell it exactly: `shop web`, `cart api`."""
+        """Resolve several words as one name. Together they must spell the name exactly, as in `shop web` or `cart api`."""
         words = self.request.words
         try:
             target = await find_target(self.scope, self.spell(), kinds, guess_namespace=False)

@@ -1,4 +1,4 @@
-"""Intents that look at objects, or ask why. All raise SlothError."""
+"""Intents that show objects, or ask for the cause of a fault. All raise SlothError."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def show_help(question: Question) -> Answer:
 
 
 async def list_plans(question: Question) -> Answer:
-    """Also the answer to `yes`: no sentence approves."""
+    """List the waiting plans. This also answers `yes`, because a sentence never approves a plan."""
     kept = await asyncio.to_thread(PlanStore.of(question.scope).list)
     plans = tuple(each.plan for each in reversed(kept) if each.origin.means(question.scope.cluster))
     text = ""
@@ -59,7 +59,7 @@ def read_seconds(question: Question) -> float | None:
 
 
 async def find_kind(question: Question, words: str) -> Resource | None:
-    """The kind that the words are, if they are nothing else: `pods`, `config maps`."""
+    """Return the resource kind that `words` name, such as `pods` or `config maps`, or None if they are not only a kind."""
     word = words.replace(" ", "")
     if word and word != "it" and "/" not in word:
         with suppress(UsageError):
@@ -68,7 +68,7 @@ async def find_kind(question: Question, words: str) -> Resource | None:
 
 
 async def show(question: Question) -> Answer:
-    """The table of a kind, or the row of an object."""
+    """Show the table of a kind, or the row of one object."""
     if only := question.get("only"):
         question.request = replace(question.request, words=only.lower(), unsure=True)
     if kind := await find_kind(question, question.request.words):
@@ -78,7 +78,7 @@ async def show(question: Question) -> Answer:
 
 
 async def _look(scope: Scope, kind: str, namespace: str, select: Select) -> Answer:
-    """The server's table. If that has no state, as for many custom kinds, sloth's verdict is added."""
+    """Return the API server's table. If the table shows no status, as for many custom kinds, sloth's verdict is added."""
     table = await reading.look(scope, kind, namespace, labels=str(select.labels), fields=str(select.fields))
     heads, rows = table.data["columns"], table.data["rows"]
     if not rows or heads[-2:] not in (["NAME", "CREATED AT"], ["NAME", "AGE"]) or not table.data["complete"]:
@@ -155,7 +155,7 @@ async def show_events(question: Question) -> Answer:
 
 
 async def show_health(question: Question) -> Answer:
-    """Healthy nodes with a crashing workload are not `fine`."""
+    """Report the health of both nodes and workloads. A cluster with healthy nodes but a crashing workload is not healthy."""
     if question.names_object or question.request.namespace:
         return await explain(question)
     health, found = await asyncio.gather(reading.health(question.scope), explaining.explain(question.scope, None))
@@ -171,7 +171,10 @@ async def show_health(question: Question) -> Answer:
 
 
 async def explain(question: Question) -> Answer:
-    """The words go to the diagnosis as they are, because it answers also while the API server is down."""
+    """Diagnose the subject of the question.
+
+    The words are passed on unresolved, because the diagnosis also works while the API server is down.
+    """
     request, scope = question.request, question.scope
     if request.unsure and request.words not in _PARTS_OF_CLUSTER:
         try:

@@ -1,4 +1,4 @@
-"""Which function answers which intent."""
+"""Maps each intent to the function that handles it."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ _DEFAULT_CPU_PERCENT = 80  # as of `kubectl autoscale`
 
 
 async def find_workload(question: Question, target: Target | None = None) -> tuple[Target, Object]:
-    """A pod stands for its owner, and a Service for the workload of the same name."""
+    """Return the workload that the question names. A pod resolves to its owner, and a Service to the workload of that name."""
     target = named = target or await question.find(WORKLOADS)
     if target.kind == "services":
         target = await find_target(question.scope, f"{target.name} in {target.namespace}", WORKLOADS)
@@ -164,7 +164,7 @@ async def set_resources(question: Question) -> Answer:
 
 
 def read_amount(resource: str, number: str, unit: str) -> str:
-    """As a quantity. People who write `512m` or `512 MB` of memory mean mebibytes. Raises UsageError."""
+    """Convert a typed amount to a Kubernetes quantity. For memory, `512m` and `512 MB` mean mebibytes. Raises UsageError."""
     if not re.fullmatch(r"\d+(\.\d+)?", number) or not Decimal(number):
         raise refuse_change(f"{number} is not an amount of {resource}")
     if resource == "cpu" and unit.lower() in ("", "m", "millicore", "millicores"):

@@ -15,7 +15,10 @@ DROPPED = "(dropped to save room; call the tool again if you need it)"
 
 @dataclass
 class Budget:
-    """`context` is in tokens. `fixed` is the size in bytes of what every request has: instructions and tools."""
+    """The size limits of a conversation. `context` is in tokens.
+
+    `fixed` is the size in bytes of the instructions and tools, which every request includes.
+    """
 
     context: int
     fixed: int
@@ -26,7 +29,7 @@ class Budget:
 
     @property
     def room(self) -> int:
-        """Bytes for the conversation."""
+        """The number of bytes available for the conversation."""
         return (self.context - self.answer_tokens) * _BYTES_PER_TOKEN - self.fixed
 
     @property
@@ -34,18 +37,18 @@ class Budget:
         return max(300, min(LARGEST_RESULT, self.room // 2))
 
     def shrink(self, stated: int, sent: Sequence[Message]) -> None:
-        """After an overflow: to the size that the server has told; if that is no less, to half of the conversation."""
+        """Reduce the budget after an overflow to the size that the server stated, or else to half of the conversation."""
         if 0 < stated < self.context:
             self.context = stated
         else:
             self.fixed += self.room - measure(sent) // 2
 
     def was_cut(self, sent: Sequence[Message], prompt_tokens: int) -> bool:
-        """Whether the server has read far less than was sent: Ollama drops the oldest messages without a word."""
+        """Return whether the server read far less than was sent. Ollama silently drops the oldest messages."""
         return 0 < prompt_tokens * _BYTES_PER_TOKEN * 3 < self.fixed + measure(sent)
 
     def fit(self, messages: list[Message]) -> bool:
-        """Drop the oldest exchanges, then shorten the results of the last one. False if it still does not fit."""
+        """Drop the oldest exchanges, then shorten the tool results. Return False if the messages still do not fit."""
         while measure(messages) > self.room:
             questions = [at for at, each in enumerate(messages) if each.get("role") == "user"]
             if len(questions) < 2:
@@ -64,7 +67,10 @@ def measure(value: object) -> int:
 
 
 def cut(text: str, size: int) -> str:
-    """At most `size` characters. The middle goes: a table has its heads at the top, a log its news at the end."""
+    """Shorten `text` to `size` characters.
+
+    The middle is cut, since a table's header is at the top and new log lines at the end.
+    """
     if len(text) <= size:
         return text
     note = "\n… (cut; ask for less) …\n"

@@ -1,4 +1,4 @@
-"""The loop between a model and the tools."""
+"""Runs the conversation loop between a language model and the assistant's tools."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _UNPARSED_CALL = re.compile(
 
 @dataclass(frozen=True)
 class ToolUse:
-    """The model calls a tool. `arguments` is safe to print."""
+    """A tool call that the model makes. `arguments` is safe to print."""
 
     name: str
     arguments: str
@@ -49,7 +49,7 @@ class _Question:
 
 
 class ModelChat:
-    """`messages` is the conversation, as JSON. A question that fails leaves it as it was."""
+    """A conversation with a model. `messages` is the history as JSON; a question that fails leaves the history unchanged."""
 
     def __init__(self, scope: Scope, model: Model, messages: list[Message]) -> None:
         self.messages = messages

@@ -1,4 +1,4 @@
-"""One streamed request to `/chat/completions`. No `temperature` is sent: reasoning models refuse it."""
+"""Sends streamed requests to `/chat/completions`. No `temperature` is sent, because reasoning models reject it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _ANSWER_LIMIT = re.compile(r"supports at most (\d{1,9}) completion tokens")  # O
 
 
 class ModelClient:
-    """Remembers which fields its server refuses."""
+    """A client for one model. The client remembers which request fields the server rejects."""
 
     def __init__(self, model: Model) -> None:
         self._model = model
@@ -97,7 +97,10 @@ class ModelClient:
             attempt += 1
 
     def _drop_refused_field(self, refusal: str) -> bool:
-        """OpenAI's reasoning models know only `max_completion_tokens`, Ollama only `max_tokens`."""
+        """Adapt the request to the field that the server rejected, and return whether a retry can help.
+
+        OpenAI's reasoning models accept only `max_completion_tokens`, and Ollama only `max_tokens`.
+        """
         if self._limit_field == "max_tokens" and "max_completion_tokens" in refusal and "context length" not in refusal:
             self._limit_field = "max_completion_tokens"
         elif (limit := _ANSWER_LIMIT.search(refusal)) and int(limit[1]) < self._most_tokens:
@@ -137,7 +140,7 @@ class ModelClient:
 
 
 async def _read_chunks(response: httpx2.Response) -> AsyncGenerator[str, None]:
-    """A gateway may answer in one piece, though a stream was asked for."""
+    """Yield the JSON chunks of a response. A gateway may respond in one piece although a stream was requested."""
     if "text/event-stream" not in response.headers.get("content-type", ""):
         yield await _read_body(response)
         return

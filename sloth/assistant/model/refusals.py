@@ -1,4 +1,4 @@
-"""What a model's server means by an error. Servers agree on little more than the status, so the texts are searched."""
+"""Interprets the errors of a model's server. Servers agree on little more than the status, so the error text is searched."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ _BUSY = (408, 429, 500, 502, 503, 504, 529)
 
 
 class Overflow(Exception):
-    """The request does not fit the model's context. `context` is its size in tokens, or 0."""
+    """Raised if the request does not fit the model's context. `context` is the context's size in tokens, or 0."""
 
     def __init__(self, context: int) -> None:
         self.context = context
 
 
 def is_passing(status: int, body: str) -> bool:
-    """Whether waiting may help. OpenAI also answers 429 when the account has no money."""
+    """Return whether a later retry may succeed. OpenAI also responds with 429 when the account has no credit."""
     return status in _BUSY and "insufficient_quota" not in body and not _OVERFLOW.search(body) and not _NO_TOOLS.search(body)
 
 
 def explain_refusal(url: str, status: int, body: str) -> SlothError | Overflow:
-    """`status` 200 is an error within a stream."""
+    """Convert an error response to an exception. A `status` of 200 means an error within a stream."""
     if _OVERFLOW.search(body):
         size = _CONTEXT_SIZE.search(body)
         return Overflow(int(size[1] or size[2] or size[3]) if size else 0)

@@ -13,7 +13,7 @@ _THOUGHTS = ("reasoning", "reasoning_content")  # never shown, but some servers 
 
 @dataclass
 class Call:
-    """`extra` has the fields that a server wants back unchanged, such as Gemini's `extra_content`."""
+    """A tool call in a reply. `extra` has the fields that a server needs back unchanged, such as Gemini's `extra_content`."""
 
     id: str = ""
     name: str = ""
@@ -21,7 +21,7 @@ class Call:
     extra: dict[str, Any] = field(default_factory=dict)
 
     def read_arguments(self) -> dict[str, Any] | None:
-        """None unless they are a JSON object."""
+        """Parse the arguments. Return None unless they are a JSON object."""
         try:
             found = json.loads(self.arguments.strip() or "{}")
             json.dumps(found, ensure_ascii=False, allow_nan=False).encode()  # Python reads NaN and half a surrogate pair
@@ -32,7 +32,7 @@ class Call:
 
 @dataclass
 class Reply:
-    """`prompt_tokens` is what the server says it has read, or 0."""
+    """A model's reply, built from chunks. `prompt_tokens` is the number of tokens that the server says it has read, or 0."""
 
     text: str = ""
     calls: list[Call] = field(default_factory=list)
@@ -63,7 +63,10 @@ class Reply:
         return self.text[shown:]
 
     def _add_fragment(self, fragment: dict[str, Any]) -> None:
-        """Only a call's first fragment has id and name. Gemini sends no index, and Ollama has sent 0 for every call."""
+        """Add a fragment of a tool call. Only a call's first fragment has the ID and name.
+
+        Gemini sends no index, and Ollama has sent 0 for every call.
+        """
         function, index = fragment.get("function") or {}, fragment.get("index") or 0
         call, given = self._by_index.get(index), str(fragment.get("id") or "")
         if not call or (function.get("name") and call.name and (not given or given != call.id)):
@@ -76,7 +79,10 @@ class Reply:
         call.extra |= {key: value for key, value in fragment.items() if key == "extra_content"}
 
     def as_message(self) -> Message:
-        """For the history. Broken arguments become `{}`: llama.cpp and Ollama refuse every later request that has them."""
+        """Return the reply as a message for the history.
+
+        Invalid arguments become `{}`, because llama.cpp and Ollama reject every later request that contains them.
+        """
         calls = [
             {
                 "id": each.id,
@@ -90,6 +96,6 @@ class Reply:
 
 
 def _drop_thoughts(content: str) -> str:
-    """A server without a parser for its model's reasoning leaves it at the beginning of the text."""
+    """Remove a leading `<think>` block. A server without a parser for its model's reasoning leaves the block in the text."""
     start = content.lstrip()
     return start.partition("</think>")[2].lstrip() if "<think>".startswith(start[:7]) else content

@@ -1,4 +1,4 @@
-"""Which model answers for a cluster, and what it may see."""
+"""Determines which language model answers for a cluster, and which data the model may see."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _EXAMPLE = f"export {_URL}=http://127.0.0.1:11434/v1 {_NAME}=qwen3:14b"
 
 @dataclass(frozen=True, kw_only=True)
 class Model:
-    """`url` is what comes before `/chat/completions`. `context` is in tokens, `timeout` in seconds without a byte."""
+    """The settings of a model. `url` is the part before `/chat/completions`. `context` is in tokens.
+
+    `timeout` is the number of seconds to wait for the next byte.
+    """
 
     url: str
     name: str
@@ -38,7 +41,7 @@ class Model:
 
 
 async def find_model(scope: Scope) -> Model | None:
-    """That of the environment, else that of the cluster's spec. Raises SlothError."""
+    """Return the model set in the environment, or else in the cluster's spec, or None. Raises SlothError."""
     assistant = await asyncio.to_thread(_read_spec, scope)
     model = _read_environment() or assistant.model
     if not model:
@@ -53,12 +56,12 @@ async def find_model(scope: Scope) -> Model | None:
 
 
 async def find_share(scope: Scope) -> frozenset[str]:
-    """What a model may see of which nothing is known, such as that of an MCP client. Raises SlothError."""
+    """Return the kinds of data that an unknown model, such as an MCP client's model, may see. Raises SlothError."""
     return await _read_share(scope, await asyncio.to_thread(_read_spec, scope)) or frozenset()
 
 
 def _read_spec(scope: Scope) -> AssistantSpec:
-    """As last applied: a file in the current folder must not decide where a cluster's data goes."""
+    """Return `spec.assistant` as last applied. A file in the current directory must not decide where a cluster's data goes."""
     if scope.cluster.source != "record":
         return AssistantSpec()
     return known_spec(scope.options).spec.assistant
@@ -78,7 +81,7 @@ def _read_environment() -> ModelSpec | None:
 
 
 def _check_url(url: str, *, has_key: bool) -> str:
-    """The errors do not quote it: it may have a login."""
+    """Validate the model's URL, and return the API's base URL. Errors never quote the URL, because it may contain a login."""
     try:
         parts = urlsplit(url)
         plain = bool(parts.hostname) and parts.port != 0 and "@" not in parts.netloc and not (parts.query or parts.fragment)
@@ -95,12 +98,18 @@ def _check_url(url: str, *, has_key: bool) -> str:
 
 
 def _is_local(url: str, name: str) -> bool:
-    """Ollama passes models whose tag ends with `cloud` on to its servers (ollama, docs/cloud.mdx)."""
+    """Return whether the model runs on this machine.
+
+    Ollama forwards models whose tag ends with `cloud` to its own servers (ollama, docs/cloud.mdx).
+    """
     return is_loopback(urlsplit(url).hostname or "") and not name.endswith("cloud")
 
 
 async def _read_share(scope: Scope, assistant: AssistantSpec) -> frozenset[str] | None:
-    """None if the cluster says nothing. What cannot be read may be a ban."""
+    """Return the data that the cluster shares, or None if this is not set.
+
+    An unreadable setting may be a ban, so it shares nothing.
+    """
     if scope.cluster.source == "record":
         return None if assistant.share is None else frozenset(assistant.share)
     try:

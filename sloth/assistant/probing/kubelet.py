@@ -1,4 +1,4 @@
-"""Tries the API server's path to a kubelet, which logs, shells and port forwards take."""
+"""Tests the connection from the API server to a kubelet, which logs, shells and port forwards use."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ NO_PATH = re.compile(
 
 
 async def reach_kubelet(client: AsyncClient, node: Map) -> Outcome:
-    """Ask for one byte of a log on that node, or without a pod for the kubelet's /healthz. Raises SlothError."""
+    """Test whether the API server reaches the node's kubelet.
+
+    Request one byte of a pod's log, or /healthz if the node has no pod. Raises SlothError.
+    """
     name = node["metadata"]["name"]
     port = part(part(part(node, "status"), "daemonEndpoints"), "kubeletEndpoint").get("Port") or 10250
     kubelet = f"the kubelet of {name} on port {port}"
@@ -40,7 +43,7 @@ async def reach_kubelet(client: AsyncClient, node: Map) -> Outcome:
 
 
 async def _build_request(client: AsyncClient, node: str) -> Request:
-    """Prefer a log: far fewer users have the right to `nodes/proxy`."""
+    """Build the request that tests the kubelet. A log is preferred, because far fewer users have the `nodes/proxy` permission."""
     what = f"reach the kubelet of {node}"
     page = await client.page("pods", EVERYWHERE, select=Select("", f"spec.nodeName={node},status.phase=Running"), limit=1)
     for pod in page.items:

@@ -1,4 +1,4 @@
-"""What a probe finds, and the error for one that cannot run."""
+"""Defines the result of a probe, and the errors for a probe that cannot run."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.errors import UsageError
 
 @dataclass(frozen=True)
 class Outcome:
-    """`summary` is in sloth's words. `detail` is what the API server said. Neither holds output of a container."""
+    """The result of a probe. `summary` is sloth's text, and `detail` is the API server's. Neither holds a container's output."""
 
     works: bool
     summary: str
@@ -17,7 +17,7 @@ class Outcome:
 
 
 class ProbeTimeout(UsageError):
-    """A probe that was allowed, and gave no answer."""
+    """Raised if a probe was permitted but timed out."""
 
     def __init__(self, reason: str) -> None:
         super().__init__("assistant/no-probe", reason, hint="sloth ask what is wrong")

@@ -1,4 +1,4 @@
-"""Probes that run in a container, with the user's right to `pods/exec`. All functions raise SlothError.
+"""Runs probes in a container, with the user's `pods/exec` permission. All functions raise SlothError.
 
 A container decides what its programs print, so output is parsed and never passed on.
 """
@@ -101,13 +101,16 @@ def _name_service(service: Map) -> str:
 
 
 def _read_address(digits: str) -> IPv4Address | IPv6Address:
-    """Decode words of 32 bits in the byte order of amd64 and arm64."""
+    """Decode an address from /proc/net/tcp, which consists of 32-bit words in the byte order of amd64 and arm64."""
     address = ip_address(b"".join(bytes.fromhex(digits[at : at + 8])[::-1] for at in range(0, len(digits), 8)))
     return address.ipv4_mapped or address if isinstance(address, IPv6Address) else address
 
 
 async def _run(client: AsyncClient, pod: Map, *command: str) -> tuple[int, str]:
-    """Return exit code and output from the first container that has the program. All of them share one network."""
+    """Run `command` in the first container that has the program, and return the exit code and output.
+
+    All containers of a pod share one network.
+    """
     name = pod["metadata"]["name"]
     running = [each["name"] for each in parts(part(pod, "status"), "containerStatuses") if "running" in part(each, "state")]
     for container in running[:3]:

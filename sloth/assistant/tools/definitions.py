@@ -1,4 +1,4 @@
-"""The tools. A docstring is all that a model knows of its tool, and goes with every request: keep it short."""
+"""Defines the tools for a model. A tool's docstring is all that the model knows, and goes with every request: keep it short."""
 
 from __future__ import annotations
 
@@ -232,7 +232,7 @@ async def propose_operation(
 
 
 async def _propose(access: Access, title: str, change: Change) -> Answer:
-    """The title is ours: a model's own could hide what its plan does."""
+    """Create a plan for `change`. sloth writes the title, because a title from the model could hide what the plan does."""
     has_values = isinstance(change, (PatchObject, ApplyManifests))
     plan = await propose(access.scope, Mend(title=title, changes=(change,)), by_model=has_values)
     return Answer(kind="plan", text="", plans=(plan,))

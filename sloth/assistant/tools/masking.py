@@ -1,4 +1,4 @@
-"""Takes secrets out of texts for a model. Programs write Secrets into logs and events, so their values are searched."""
+"""Masks secrets in texts for a model. Programs write Secrets into logs and events, so texts are searched for the values."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _FRESH = 10  # seconds
 
 
 class SecretMask:
-    """Knows the Secrets that one user may read."""
+    """Masks the values of the Secrets that one user may read."""
 
     def __init__(self, client: AsyncClient) -> None:
         self._client, self.is_partial = client, False
@@ -19,7 +19,10 @@ class SecretMask:
         self._read: dict[str, float] = {}
 
     async def refresh(self, *namespaces: str) -> None:
-        """Read all Secrets, or for a user without that right those of these namespaces and their own. Raises SlothError."""
+        """Load all Secrets, or without that permission the Secrets of `namespaces` and of the user's own namespace.
+
+        Raises SlothError.
+        """
         self.is_partial = not await self._learn(EVERYWHERE)
         if self.is_partial:
             for namespace in filter(None, {*namespaces, self._client.namespace}):

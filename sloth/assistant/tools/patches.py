@@ -19,7 +19,7 @@ _WRITING = ("add", "replace", "remove")  # `copy`, `move` and `test` read values
 
 
 def read_documents(text: str) -> list[Any]:
-    """Read YAML or JSON; nothing if it is neither."""
+    """Parse YAML or JSON documents. Return an empty list if `text` is neither."""
     try:
         return [value for value, _ in go_yaml.documents(text)]
     except (NotReadable, TooLarge):
@@ -27,7 +27,11 @@ def read_documents(text: str) -> list[Any]:
 
 
 async def read_patch(scope: Scope, target: Target, text: str) -> PatchObject:
-    """A JSON patch becomes a merge patch: by the approval, its positions could mean other entries. Raises SlothError."""
+    """Convert a model's patch to a change.
+
+    A JSON patch becomes a merge patch, because its list positions could refer to other entries by the time of the approval.
+    Raises SlothError.
+    """
     documents = read_documents(text)
     patch = documents[0] if len(documents) == 1 else None
     if isinstance(patch, dict):

@@ -1,4 +1,4 @@
-"""The fixed probes as one tool. A model names objects only: no text of its own reaches a container, a node or DNS."""
+"""Offers the fixed probes as one tool. A model only names objects: none of its own text reaches a container, a node or DNS."""
 
 from __future__ import annotations
 

@@ -10,7 +10,10 @@ from sloth.kube.plain_table import cell
 
 
 async def review_account(scope: Scope, account: str, verb: str, kind: str, namespace: str) -> Answer:
-    """`kind` may have a subresource, as in `pods/exec`. Without a namespace: in the account's own. Raises SlothError."""
+    """Ask the API server whether a ServiceAccount may use `verb` on `kind`. `kind` may have a subresource, as in `pods/exec`.
+
+    The namespace defaults to the account's own. Raises SlothError.
+    """
     *before, name = account.removeprefix("system:serviceaccount:").replace(":", "/").split("/")
     home = before[0] if before else namespace or scope.namespace
     if not home:

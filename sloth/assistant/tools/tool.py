@@ -1,4 +1,4 @@
-"""A typed function as a tool: its parameters are the schema, its docstring the description."""
+"""Wraps a typed function as a tool. The parameters become the schema, and the docstring becomes the description."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from sloth.fleet.scope import Scope
 
 @dataclass(frozen=True)
 class Access:
-    """What a tool works with. `logs` and `env`: whether the model may see those. `hide` masks a namespace's text."""
+    """The context of a tool call. `logs` and `env` say whether the model may see logs and environment variables.
+
+    `hide` masks the secrets in a text from a namespace.
+    """
 
     scope: Scope
     logs: bool = False
@@ -27,7 +30,7 @@ class Access:
 
 
 class Tool:
-    """`function` takes an `Access`, then the model's arguments."""
+    """A function that a model can call. `function` takes the tool context, then the model's arguments."""
 
     def __init__(self, function: Callable[..., Awaitable[Answer]]) -> None:
         self._function, self.name = function, function.__name__
@@ -41,7 +44,7 @@ class Tool:
 
     @property
     def schema(self) -> dict[str, Any]:
-        """Flat and without `$ref`, which small models and some servers do not follow."""
+        """The JSON schema of the arguments. It is flat, because small models and some servers do not follow `$ref`."""
         whole = msgspec.json.schema_components([self._arguments])[1][self.name]
         properties = {
             name: {"type": "string", **{key: value for key, value in each.items() if key != "default"}}
@@ -50,7 +53,7 @@ class Tool:
         return {"type": "object", "properties": properties, "required": whole["required"], "additionalProperties": False}
 
     async def call(self, access: Access, arguments: Mapping[str, Any]) -> Answer:
-        """Raises SlothError."""
+        """Validate `arguments`, and call the tool's function. Raises SlothError."""
         given = {name: value for name, value in arguments.items() if value is not None}  # models write null for "not given"
         given |= {name: json.dumps(value) for name, value in given.items() if _is_document(value)}  # and JSON unquoted
         try:
@@ -62,5 +65,5 @@ class Tool:
 
 
 def _is_document(value: object) -> bool:
-    """Whether it is an object, or a list of them such as a JSON patch."""
+    """Return whether `value` is a JSON object, or a list of objects such as a JSON patch."""
     return isinstance(value[0] if isinstance(value, list) and value else value, dict)

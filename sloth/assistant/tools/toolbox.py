@@ -1,4 +1,4 @@
-"""The one way between a model and a cluster, for `sloth ask` and `sloth mcp` alike."""
+"""Runs a model's tool calls. This is a model's only access to a cluster, in both `sloth ask` and `sloth mcp`."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _NAMESPACE, _MOST_NAMESPACES = re.compile(r"\b[A-Z]\w+ ([a-z0-9-]{1,63})/|^([a-z
 
 @dataclass(frozen=True)
 class Result:
-    """`text` may go to the model; `plans` are for the user. `malformed`: the call itself was wrong."""
+    """The result of a tool call. `text` may go to the model; `plans` are for the user. `malformed` marks an invalid call."""
 
     text: str
     plans: tuple[Plan, ...] = ()
@@ -49,14 +49,17 @@ class Result:
 
 
 class Toolbox:
-    """`share` has `logs` and `env` if the model may see those."""
+    """Runs tools for a model, and masks the secrets in their results.
+
+    `share` lists `logs` and `env` if the model may see them.
+    """
 
     def __init__(self, scope: Scope, share: Collection[str]) -> None:
         self._access = Access(scope, logs="logs" in share, env="env" in share, hide=self._hide_log)
         self._mask = SecretMask(scope.client)
 
     async def call(self, name: str, arguments: Mapping[str, Any]) -> Result:
-        """A tool's failure is a result too, from which the model may learn."""
+        """Run the tool `name`. A failure is returned as a result too, so that the model can learn from it."""
         if name not in TOOLS:
             return Result.refuse(f"unknown tool; the tools are: {', '.join(TOOLS)}")
         if _has_cut(arguments):
@@ -74,25 +77,35 @@ class Toolbox:
         return Result(await self._hide(self._write_answer(answer, arguments)), answer.plans)
 
     async def hide_secrets(self, text: str) -> str:
-        """For what the user has typed, or pasted."""
+        """Mask the secrets in a text that the user has typed or pasted."""
         with suppress(SlothError):
             await self._mask.refresh(self._access.scope.namespace)
         return await self._hide(text)
 
     async def _hide(self, text: str) -> str:
-        """A user who may not list all Secrets may still read those of the namespaces that the text names."""
+        """Mask the secrets in `text`.
+
+        A user who may not list all Secrets may still read the Secrets of the namespaces that `text` names.
+        """
         if self._mask.is_partial:
             with suppress(SlothError):
                 await self._mask.refresh(*_list_namespaces(text))
         return self._mask.hide(text)
 
     async def _hide_log(self, text: str, namespace: str) -> str:
-        """Learn all Secrets that `_hide` would, so that nothing is masked only after the search. Raises SlothError."""
+        """Mask a log before it is searched.
+
+        All Secrets that would later be masked in the result are loaded first, so that nothing is masked only after the search.
+        Raises SlothError.
+        """
         await self._mask.refresh(namespace, *_list_namespaces(text))
         return await asyncio.to_thread(self._mask.hide, text)
 
     async def _prepare(self, tool: str, namespace: object) -> Access:
-        """While Secrets cannot be asked for, only the tools run that are needed when the API server is down."""
+        """Load the Secrets, and return the context for `tool`.
+
+        If Secrets cannot be read, only the tools that are needed while the API server is down may run.
+        """
         try:
             await self._mask.refresh(namespace if isinstance(namespace, str) and namespace else self._access.scope.namespace)
         except SlothError:
@@ -119,7 +132,10 @@ class Toolbox:
 
 
 def _has_cut(arguments: Mapping[str, Any]) -> bool:
-    """A part of a secret is masked beside these signs, so an answer that repeats the argument would confirm a guess."""
+    """Return whether an argument contains `…` or `***`.
+
+    Part of a secret is masked next to these markers, so an answer that repeats the argument would confirm a guess.
+    """
     for name, value in arguments.items():
         if name in ("patch", "yaml"):  # a plan refuses masks itself
             if "…" in f"{value} {read_documents(str(value))}":
@@ -143,14 +159,17 @@ def _list_values(document: object) -> Iterator[str]:
 
 
 def _was_sent(shown: str, sent: Collection[str]) -> bool:
-    """A plan writes lists and maps as JSON."""
+    """Return whether a value shown in a plan came from the model. A plan shows lists and maps as JSON."""
     with suppress(ValueError):
         return shown in sent or all(value in sent for value in _list_values(json.loads(shown)))
     return False
 
 
 def _hide_values(line: str, sent: Collection[str]) -> str:
-    """Leave only values that the model has `sent`: by proposing to overwrite `env` or a password, it could read the old one."""
+    """Hide the values in a plan line that the model has not `sent`.
+
+    Otherwise, the model could read `env` or a password by proposing to overwrite it.
+    """
     found = _FIELD.fullmatch(line)
     if not found or _PUBLIC_FIELD.fullmatch(found[1] or found[3]):
         return line

@@ -75,7 +75,7 @@ def has_archive(place: Place, volume: str) -> bool:
 
 
 def list_batches(place: Place, archive: str, after: str = "") -> Iterator[Batch]:
-    """Yield the batches that end after that segment, without checking their signatures. Raises StateError."""
+    """Yield the batches that end after the segment `after`, without checking their signatures. Raises StateError."""
     for file, size in place.list_folder(archive, after).items():
         found = _BATCH.fullmatch(file)
         if found and found["last"] > after:
@@ -118,7 +118,7 @@ def _select_signed(place: Place, archive: str, batches: Sequence[Batch], public_
 
 
 def forget_pruned_batches(place: Place, bases: Collection[VolumeCopy]) -> None:
-    """Forget the verification of the batches that none of these base backups needs."""
+    """Remove the cached signature checks of the batches that no base backup in `bases` needs."""
     for name in place.seen.list_all("signed"):
         archive, _, start = name.rpartition("/")
         if not any(base.log == archive and base.log_after[:_GROUP_DIGITS] <= start for base in bases):

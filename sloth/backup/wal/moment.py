@@ -99,5 +99,5 @@ def plan_replay(place: Place, base: StoredCopy, ring: Sequence[Keys], target: fl
 
 
 def has_replaced_key(base: StoredCopy, ring: Sequence[Keys]) -> bool:
-    """Tell whether the key of a base backup was replaced. A rotation vouches for backups, but not for batches added later."""
+    """Return whether the key of a base backup was replaced. A rotation keeps existing backups trusted, but not later batches."""
     return base.manifest.sealed_for != fingerprint(ring[0].certificate)

@@ -19,7 +19,7 @@ _DELETERS = 8
 
 
 def find_range_starts(place: Place, rows: Sequence[Row]) -> set[str]:
-    """Name the files of the base backups that no earlier base backup reaches through its WAL archive. Raises StateError."""
+    """Return the files of the base backups that the WAL of no earlier base backup reaches. Raises StateError."""
     starts: set[str] = set()
     reached: dict[str, str] = {}  # the last segment of each archive's latest range
     for base in sorted((stored.copy for stored in good_copies(rows) if stored.copy.log), key=lambda base: base.log_after):
@@ -36,7 +36,7 @@ def select_wal_bases(
     now: float,
     range_starts: Collection[str] = (),
 ) -> set[str]:
-    """Name the backups without which the recoverable times of a volume would have a gap. `history` is newest first.
+    """Return the backups that must be kept so that a volume's recoverable period has no gap. `history` is newest first.
 
     The protected period reaches back as far as the policy or the oldest kept backup does, and at most a week. It needs the
     last base backup before its start, and the first base backup of each WAL archive that has begun since.

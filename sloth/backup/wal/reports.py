@@ -26,7 +26,7 @@ class Report:
     problem: str = ""
 
     def is_ahead_of(self, archive: str, last: str) -> bool:
-        """Tell whether the node has stored more of an archive than the backup location has. Read the report first."""
+        """Return whether the node uploaded more of `archive` than the backup location has. Read the report before the archive."""
         return self.archive == archive and self.segment > last
 
 

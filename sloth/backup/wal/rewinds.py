@@ -1,4 +1,4 @@
-"""Remembers in the state that a restore has taken a database back, so that a later loss does not bring the undone writes back.
+"""Records in the state that a database was restored to an earlier time, so that a later recovery skips the discarded writes.
 
 The WAL archive still contains those writes, and the nodes store the restored database only a minute or so later.
 """
@@ -16,7 +16,7 @@ _KEY = "rewinds"
 
 @dataclass(frozen=True)
 class Rewind:
-    """What a database was restored to."""
+    """The backup and recovery target to which a database was restored."""
 
     backup: str
     target: str  # Unix seconds up to which the WAL was replayed; "inf" for all of it, and "" for none
@@ -24,7 +24,7 @@ class Rewind:
     finished: int = 0  # Unix seconds at which the data was in place
 
     def has_undone(self, stored: StoredCopy) -> bool:
-        """Tell whether a backup has data from before the restore. It may also have been made while the restore ran.
+        """Return whether a backup has data from before the restore. Such a backup may also have been created during the restore.
 
         An archive is named after its first backup, and a restored database begins a new one. So a wrong clock cannot make its
         backups count as undone.
@@ -34,7 +34,7 @@ class Rewind:
 
 
 def read_rewinds(record: Record) -> dict[str, Rewind]:
-    """Map PVCs to their entries."""
+    """Return the recorded rewind of each PVC."""
     return {claim: Rewind(**values) for claim, values in record.backup.get(_KEY, {}).items()}
 
 

@@ -1,4 +1,4 @@
-"""Compares the copies that a spec asks of Longhorn with the nodes that can hold them."""
+"""Compares the number of Longhorn replicas that a spec requests with the number of nodes that can hold replicas."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Takes a node that has left Kubernetes out of Longhorn.
+"""Removes a node from Longhorn after the node has left Kubernetes.
 
 Longhorn tries that itself, but its webhook refuses while the node allows scheduling or has replicas
 (webhook/resources/node/validator.go). A new machine of that name then takes no replica, because its disk has another UUID. And
@@ -44,7 +44,7 @@ def forget_node(name: str, client: Client, say: Callable[[str], None]) -> bool:
 
 
 def _delete_patiently(name: str, client: Client) -> str:
-    """Return what keeps the node, or "" once it is gone."""
+    """Try to delete Longhorn's Node until the timeout. Return what prevents the deletion, or "" once the Node is gone."""
     from sloth.kube.threads import sleep  # the client is slow to import
 
     obstacle = ""
@@ -71,7 +71,7 @@ def _find_node(name: str, client: Client) -> Object | None:
 
 
 def _delete_spare_replicas(name: str, client: Client) -> list[str]:
-    """Return the volumes whose replica on that node stays: its disk may still be rescued."""
+    """Delete the node's redundant replicas. Return the volumes whose replica stays, because the disk may still be rescued."""
     last_copies = []
     for volume, replicas in read_replicas(client).items():
         is_unused = not any(replica.was_filled or replica.last_failed for replica in replicas)

@@ -1,4 +1,4 @@
-"""Lets Longhorn rebuild before the next drain. Its own budgets keep only the last copy of a volume."""
+"""Waits for Longhorn to rebuild replicas before a drain. Longhorn's disruption budgets protect only a volume's last replica."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _PAUSE = 5.0  # seconds
 
 @dataclass(frozen=True)
 class _Shortage:
-    """A volume that lacks a copy, and would lose another one by the drain."""
+    """A volume that lacks a replica, and would lose another replica through the drain."""
 
     text: str
     may_rebuild: bool
@@ -27,7 +27,7 @@ class _Shortage:
 
 
 def wait_for_replicas(names: Collection[str], seconds: float, client: Client, say: Callable[[str], None]) -> None:
-    """Wait until the volumes on these nodes have the copies that other nodes can take. Raises KubernetesError, ApiError.
+    """Wait until the volumes on these nodes have all replicas that other nodes can hold. Raises KubernetesError, ApiError.
 
     A rebuild that never begins, as on a full disk, is only a warning: the drain may be part of the repair.
     """

@@ -17,7 +17,7 @@ _DRIVER = "driver.longhorn.io"
 
 @dataclass(frozen=True, kw_only=True)
 class Replica:
-    """One copy of a volume. Longhorn notices the loss of a detached volume's copy only at the next attachment."""
+    """One replica of a volume. Longhorn notices the loss of a detached volume's replica only at the next attachment."""
 
     name: str
     node: str  # "" until it is scheduled
@@ -88,7 +88,7 @@ def _find_ready_condition(status: Object) -> Object:
 
 
 def find_holders(replicas: Sequence[Replica], nodes: Collection[str]) -> tuple[str, ...]:
-    """Return those of the nodes that have the best copies of one volume. A copy on a node that is down may never return."""
+    """Return the `nodes` that have the best replicas of one volume. A replica on a node that is down may never return."""
     placed = [replica for replica in replicas if replica.node in nodes]
     usable = [replica for replica in placed if replica.is_usable]
     complete = [replica for replica in placed if replica.is_complete]

@@ -1,4 +1,4 @@
-"""What the removal of the addon needs besides the deletion of its objects."""
+"""Provides the checks and cleanup that removing Longhorn needs, besides the deletion of its objects."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ def _list_mounted_claims(pod: Object) -> list[str]:
 
 
 def delete_orphaned_budgets(client: Client) -> None:
-    """Delete the budgets that only Longhorn's manager lifts, unless one still runs: they would block every drain."""
+    """Delete the disruption budgets that only Longhorn's manager removes, unless a manager still runs.
+
+    These budgets would block every drain.
+    """
     managers = client.list("daemonsets", NAMESPACE, fields="metadata.name=longhorn-manager")
     if any(not manager["metadata"].get("deletionTimestamp") for manager in managers):
         return

@@ -1,4 +1,4 @@
-"""The subcommands of `sloth app`, which import their work when they run."""
+"""Defines the subcommands of `sloth app`. Each subcommand imports its implementation only when it runs."""
 
 from __future__ import annotations
 

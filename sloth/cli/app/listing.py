@@ -1,4 +1,4 @@
-"""`sloth app list`: each application with the verdict that `sloth status` has for it."""
+"""Implements `sloth app list`, which shows each application with its health as reported by `sloth status`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Row = dict[str, Any]
 
 
 def list_apps(options: Options) -> Outcome:
-    """Raises SlothError."""
+    """List the applications with their versions, addresses and health. Raises SlothError."""
     loaded, record = find_cluster(options)
     verdicts: dict[str, Row] = {}
     if record and record.founded and list_applications(loaded.spec):

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def open_interruptible(target: KubeTarget, verb: str) -> Iterator[Client]:
-    """Open a client whose next request fails after Ctrl-C or SIGTERM, so that a deploy can go back. Raises SlothError.
+    """Open a client whose next request fails after Ctrl-C or SIGTERM, so that a deploy can roll back. Raises SlothError.
 
     As for an administrator, an audit log that cannot be written stops no request.
     """
@@ -108,7 +108,7 @@ def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, 
 
 
 def restart_app(options: Options, name: str, access: Access) -> Outcome:
-    """Raises SlothError."""
+    """Replace the pods of an application's site and workers. Raises SlothError."""
     app, _, target = find_app(options, [name], (), "restart", access)
     with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
         refuse_lossy_restart(app, client)

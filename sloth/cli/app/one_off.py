@@ -1,4 +1,4 @@
-"""`sloth app run`: a command in a Job of its own, made from the site's running pod template."""
+"""Implements `sloth app run`, which runs a command in its own Job, created from the site's running pod template."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _NOT_STARTED = 127  # as in a shell
 
 
 def run_in_new_pod(options: Options, before: Sequence[str], after: Sequence[str], access: Access = NO_ACCESS) -> Outcome:
-    """Raises SlothError."""
+    """Run a command in a new pod of the application, and return its exit code as the outcome. Raises SlothError."""
     app, command, target = find_app(options, before, after, "run", access)
     tty = is_interactive()
     if os.path.isfile("/dev/stdout"):
@@ -97,7 +97,7 @@ def _has_ended(pod: Object) -> bool:
 
 
 def _await_start(job: Object, client: Client) -> str:
-    """Return the name of its pod, once the command runs or has ended. Raises KubernetesError."""
+    """Return the name of the Job's pod once the command runs or has ended. Raises KubernetesError."""
     start = time.monotonic()
     while True:
         pod = next(iter(client.list("pods", labels=f"batch.kubernetes.io/controller-uid={job['metadata']['uid']}")), None)
@@ -114,7 +114,7 @@ def _await_start(job: Object, client: Client) -> str:
 
 
 def _use_pipes(target: KubeTarget, client: Client, pod: str) -> None:
-    """Print the log, which has all output: attaching would miss what came before."""
+    """Forward stdin to the pod and print the pod's log. The log has all output, whereas attaching would miss earlier output."""
 
     def feed() -> None:
         with suppress(SlothError), client.attach(pod, container=CONTAINER, stdin=True) as process:
@@ -139,7 +139,7 @@ def _use_terminal(target: KubeTarget, client: Client, pod: str) -> None:
 
 
 def _attach_with_past(pod: str, attached: list[Process], client: Client) -> Process:
-    """Attach, and print the earlier output from the log, without what both have."""
+    """Attach to the pod, and print the earlier output from the log. Output that is in both streams is printed once."""
     process = client.attach(pod, container=CONTAINER, stdin=True, tty=True)
     [source] = client.log_sources(pod, LogOptions(CONTAINER))
     with client.open(source.request, SILENCE) as chunks:

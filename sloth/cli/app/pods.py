@@ -1,4 +1,4 @@
-"""`sloth app logs` and `exec`, and the way from a name to the application's pods."""
+"""Implements `sloth app logs` and `sloth app exec`, and finds an application's pods from its name."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def is_interactive() -> bool:
 
 
 def print_app_logs(options: Options, name: str, process: str, wanted: LogOptions, access: Access, *, failed: bool) -> Outcome:
-    """Raises SlothError."""
+    """Print the logs of an application's pods, or the lines that a deploy has saved. Raises SlothError."""
     app, _, target = find_app(options, [name], (), "logs", access)
     components = app.components
     if process == "db" and app.database:
@@ -103,7 +103,7 @@ def _show_saved(app: Application, process: str, lines: Sequence[str], what: str,
 def run_in_pod(
     options: Options, before: Sequence[str], after: Sequence[str], access: Access = NO_ACCESS, *, process: str
 ) -> Outcome:
-    """Raises SlothError."""
+    """Run a command in a running pod of the application. Raises SlothError."""
     app, command, target = find_app(options, before, after, "exec", access)
     _require_process(app, process, ["web", *app.workers], "exec")
     return run_attached(target, f"deployment/{app.name_deployment(process)}", CONTAINER, command)

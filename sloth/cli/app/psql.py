@@ -29,7 +29,7 @@ _UNREADABLE[b"\xff\xfe"] = ("stdin is UTF-16, as PowerShell's `>` writes it", "W
 def open_database(
     options: Options, before: Sequence[str], after: Sequence[str], access: Access = NO_ACCESS, *, yes: bool
 ) -> Outcome:
-    """Raises SlothError."""
+    """Open the database's prompt, run the SQL on stdin, or load the dump on stdin. Raises SlothError."""
     app, arguments, target = find_app(options, before, after, "psql", access)
     database = app.database
     if not database:
@@ -59,7 +59,7 @@ def _find_primary(target: KubeTarget, database: str) -> Primary:
 
 
 def _read_stdin() -> Iterator[bytes]:
-    """Yield its blocks, unpacked if it is gzip. Raises UsageError."""
+    """Yield stdin in blocks, decompressed if it is gzip. Raises UsageError."""
     source = sys.stdin.buffer
     magic = source.peek(2)[:2] if hasattr(source, "peek") else b""
     if magic in _UNREADABLE:

@@ -1,4 +1,4 @@
-"""A verb of `sloth kube` is a function whose parameters are its command line. `parser.py` reads it.
+"""Declares the subcommands of `sloth kube`: each is a function whose parameters define its command line for `parser.py`.
 
     @verb("uncordon", "sloth kube uncordon work-1")
     def uncordon(target: KubeTarget, nodes: Annotated[list[str], Argument("NODE", "Names of nodes.")]) -> Outcome:
@@ -25,7 +25,7 @@ OWN = "Options"
 
 
 class Argument(msgspec.Struct, frozen=True):
-    """A word that is not an option. `name` stands for it in the usage line."""
+    """A positional argument. `name` represents it in the usage line."""
 
     name: str
     help: str
@@ -33,7 +33,7 @@ class Argument(msgspec.Struct, frozen=True):
 
 
 class Option(msgspec.Struct, frozen=True):
-    """An option by one or two names; `--yes/--no` are two names for a flag that is on by default.
+    """An option with one or two names. `--yes/--no` are the two names of a flag that is on by default.
 
     `metavar` stands for the value in the help; `read` makes the value of the word; `hidden`: accepted, and not in the help.
     """
@@ -48,13 +48,13 @@ class Option(msgspec.Struct, frozen=True):
 
 
 class OptionGroup:
-    """Marks structs whose fields are options that several verbs share: a verb takes one as a parameter."""
+    """Marks a struct whose fields are options that several subcommands share. A subcommand takes the struct as a parameter."""
 
     __slots__ = ()
 
 
 class Parameter(msgspec.Struct, frozen=True):
-    """A parameter on the command line. `key`: that of its value, the option's first name; `kind`: the type of each value."""
+    """A command-line parameter. `key` identifies its value (an option's first name), and `kind` is the type of each value."""
 
     key: str
     kind: Any
@@ -64,7 +64,7 @@ class Parameter(msgspec.Struct, frozen=True):
 
 
 class Verb(msgspec.Struct, frozen=True):
-    """A verb: its words, the function behind it, command lines that show it, and whether it may run in several clusters."""
+    """A subcommand: its name, its function, example command lines, and whether it may run in several clusters."""
 
     name: str
     function: Callable[..., Outcome]
@@ -73,7 +73,7 @@ class Verb(msgspec.Struct, frozen=True):
 
     @property
     def summary(self) -> str:
-        """Its first sentence."""
+        """The first paragraph of the subcommand's help text, on one line."""
         return (inspect.getdoc(self.function) or "").split("\n\n")[0].replace("\n", " ")
 
 
@@ -85,7 +85,7 @@ GROUPS: dict[str, str] = {}
 
 
 def verb(name: str, *examples: str, many: bool = False) -> Callable[[Function], Function]:
-    """Declare a verb. Its function takes a KubeTarget first; with `many` it also runs once for each of several clusters."""
+    """Declare a subcommand. Its function takes a KubeTarget first. With `many`, it can run once for each of several clusters."""
     return lambda function: VERBS.setdefault(name, Verb(name, function, examples, many)).function  # type: ignore[return-value]
 
 

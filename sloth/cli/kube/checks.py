@@ -1,4 +1,4 @@
-"""Checks of the command line that several verbs share."""
+"""Validates and parses command-line values that several subcommands share."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def check_image(image: str, hint: str) -> None:
 
 
 def split_commas(values: Iterable[str] | None) -> list[str]:
-    """The items of an option that may be repeated and may hold several: `--verb get,list --verb watch`."""
+    """Return the items of an option that may be repeated and may hold several items: `--verb get,list --verb watch`."""
     return [item for value in values or () for item in value.split(",") if item]
 
 

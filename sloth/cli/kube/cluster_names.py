@@ -1,4 +1,4 @@
-"""Which clusters `--clusters` and `--all-clusters` mean, and the way to each."""
+"""Resolves `--clusters` and `--all-clusters` to cluster names, and each name to a target."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from sloth.errors import UsageError
 
 
 def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
-    """The names of the clusters: all that sloth knows, else the contexts of the kubeconfig. Raises UsageError."""
+    """Return the selected cluster names. "All" means all that sloth knows, or else the kubeconfig's contexts.
+
+    Raises UsageError.
+    """
     if target.context or target.options.cluster or target.login != Login():
         raise UsageError(
             "kube/which-clusters",
@@ -26,6 +29,6 @@ def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
 
 
 def place(target: KubeTarget, name: str) -> KubeTarget:
-    """The target for one name: a cluster made by sloth, else a stored one, else a context of the kubeconfig."""
+    """Return the target for one name: a cluster that sloth created, else a stored cluster, else a context of the kubeconfig."""
     selected = target.fleet.select(name, target.kubeconfig)
     return msgspec.structs.replace(target, options=replace(target.options, cluster=selected.cluster), context=selected.context)

@@ -1,4 +1,4 @@
-"""`sloth kube …` from its words to the exit code. Without Typer, which takes longer to load than most verbs take."""
+"""Parses and runs `sloth kube …` without Typer, which takes longer to load than most subcommands take to run."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _READING_VERBS = frozenset({
 
 
 def run(words: Sequence[str]) -> int:
-    """Run the verb that the words name, and return the exit code."""
+    """Run the subcommand that `words` names, and return the exit code."""
     try:
         name, rest = find([*words[1:], "--help"] if [*words[:1]] == ["help"] else words)
         if name not in VERBS:
@@ -61,7 +61,7 @@ def run(words: Sequence[str]) -> int:
 
 
 def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words: Sequence[str]) -> Outcome:
-    """Hints of failures name the cluster. Raises SlothError, ManyErrors."""
+    """Run the subcommand in one or several clusters. The hints of failures name the cluster. Raises SlothError, ManyErrors."""
     verb = parser.verb
     _check_targets(parser, target)
     if target.options.env:
@@ -99,7 +99,7 @@ def _check_targets(parser: Parser, target: KubeTarget) -> None:
 
 
 def _without_secrets(words: Sequence[str]) -> str:
-    """The command line for --record, whose annotation everybody reads who may read the object."""
+    """Return the command line for --record without secrets, because everybody who may read the object can read the annotation."""
     from sloth.model.redaction import redact_document
 
     shown = []
@@ -121,7 +121,7 @@ def _fail_on_warnings(target: KubeTarget, work: Callable[[], Outcome]) -> Outcom
 
 
 def _with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:
-    """Run it and write its request metrics, also if it fails. Raises what it raises, and StateError."""
+    """Run `work` and write its request metrics to `path`, even if it fails. Raises the errors of `work`, and StateError."""
     from sloth.files.durable import explain_write_errors, replace_file
     from sloth.kube.telemetry.metrics import Metrics
 

@@ -1,4 +1,4 @@
-"""Durations as values of options, with kubectl's special ones: `--timeout=-1s`, `--wait=false`."""
+"""Parses durations in option values, including kubectl's special values `--timeout=-1s` and `--wait=false`."""
 
 from __future__ import annotations
 
@@ -40,6 +40,6 @@ def waiting(given: str | float) -> float:
 
 
 def wait_until(what: str) -> Option:
-    """The option `--wait` of a verb."""
+    """Return the `--wait` option of a subcommand. `what` completes the help text "Wait up to this long until …"."""
     text = f"Wait up to this long until {what}."
     return Option("--wait", read=waiting, metavar="TIME", help=text)

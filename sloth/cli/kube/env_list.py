@@ -22,7 +22,7 @@ _METADATA = re.compile(r"metadata\.(?P<field>name|namespace|uid|labels|annotatio
 
 
 def list_variables(item: Object, container: Object, results: Results, client: Client | None) -> None:
-    """Add a line for each variable. With a client, references are resolved; one that cannot be is a failure in `results`."""
+    """Add a line to `results` for each variable. With `client`, resolve references, and add an error for each that fails."""
     lines = [f"# {item['kind']} {item['metadata']['name']}, container {container['name']}"]
     for each in container.get("env") or ():
         source, value = each.get("valueFrom"), each.get("value", "")

@@ -1,4 +1,4 @@
-"""Becomes the pinned kubectl or helm, for a script that runs under `sloth kube with` and calls one by name."""
+"""Replaces this process with the pinned kubectl or helm, when a script under `sloth kube with` calls either by name."""
 
 import os
 import signal

@@ -27,7 +27,7 @@ class Result:
 
 
 def get_everywhere(target: KubeTarget, clusters: Clusters, question: Question) -> Outcome:
-    """Ask all clusters. Failures are reported and do not stop the others; the exit code is that of the first one.
+    """Query all selected clusters. A failure is reported and does not stop the others. The first failure sets the exit code.
 
     Raises SlothError if none answered.
     """
@@ -65,7 +65,7 @@ def _error_text(error: SlothError | ManyErrors | None) -> str:
 
 
 def _tables(answers: Sequence[tuple[str, Answer]], question: Question) -> Outcome:
-    """One table for each kind, with the columns of the first cluster."""
+    """Merge the clusters' results into one table for each kind, with the columns of the first cluster."""
     texts = []
     kinds = list(dict.fromkeys(each.resource.full_name for _, answer in answers for each in answer.parts))
     for kind in kinds:

@@ -1,4 +1,4 @@
-"""The help of `sloth kube`, of groups of verbs and of one verb."""
+"""Formats the help of `sloth kube`, of its groups and of single subcommands."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _SECTIONS = {
 
 
 def help_of(parser: Parser) -> str:
-    """The help of a verb, and of the verbs that its name begins."""
+    """Format the help of a subcommand, followed by an overview of the subcommands below it."""
     verb = parser.verb
     parser.formatter_class, parser.description = _Help, verb.summary
     parser.epilog = "\n  ".join(["examples:", *verb.examples]) if verb.examples else None
@@ -41,7 +41,7 @@ def help_of(parser: Parser) -> str:
 
 
 def no_verb(name: str, rest: Sequence[str]) -> int:
-    """Print the help of a group of verbs, or of all: the exit code. Raises UsageError if there is no such verb."""
+    """Print the help of a group, or of all subcommands, and return the exit code. Raises UsageError for an unknown subcommand."""
     first = next(iter(verb_first(rest)), "")
     if first and first not in HELP:
         program = f"sloth kube {name}".strip()
@@ -63,7 +63,7 @@ def no_verb(name: str, rest: Sequence[str]) -> int:
 
 
 def _usage(parameter: Parameter) -> str:
-    """The word in the usage line: `POD`, `[NAME ...]`; nothing for an option."""
+    """Return an argument's form in the usage line, such as `POD` or `[NAME ...]`, or "" for an option."""
     if not isinstance(parameter.mark, Argument):
         return ""
     name = parameter.mark.name + (" ..." if parameter.many else "")
@@ -71,7 +71,7 @@ def _usage(parameter: Parameter) -> str:
 
 
 class _Help(argparse.RawDescriptionHelpFormatter):
-    """Each option as `-n, --namespace NAME`, and room for long ones."""
+    """Formats each option as `-n, --namespace NAME`, with room for long options."""
 
     def __init__(self, prog: str) -> None:
         super().__init__(prog, max_help_position=34)
@@ -84,7 +84,7 @@ class _Help(argparse.RawDescriptionHelpFormatter):
 
 
 def overview(group: str = "") -> str:
-    """The help of a group of verbs, or of `sloth kube` itself."""
+    """Format the help of a group of subcommands, or of `sloth kube` itself."""
     load(group.split(" ", maxsplit=1)[0])
     program, before = f"sloth kube {group}".strip(), f"{group} " if group else ""
     found: dict[str, str] = {}

@@ -20,13 +20,13 @@ _NO_CLUSTER = ("kube/unknown-context", "kube/no-config", "kube/via-ssh")  # kube
 
 
 def guide(target: KubeTarget, error: SlothError | ManyErrors) -> None:
-    """Have the hints of a failure name the same cluster."""
+    """Rewrite the hints of an error so that they select the same cluster as `target`."""
     for each in flat([error]):
         each.hint = _with_options(target, each.hint)
 
 
 def name_kubectl(error: SlothError | ManyErrors, words: Sequence[str]) -> None:
-    """Add the way to the real kubectl to a refusal. The user's arguments are not repeated: they may hold secrets."""
+    """Add the command for the real kubectl to a refusal. The user's arguments are not repeated, because they may hold secrets."""
     if verb_first(words)[:1] == ["with"]:
         return
     command = shlex.join(["sloth", "kube", "with", *_find_selectors(words), "kubectl"])
@@ -66,7 +66,7 @@ def _named(target: KubeTarget) -> str:
 
 
 def _status(target: KubeTarget) -> str:
-    """`sloth status` for clusters made by sloth, else a request to the server itself."""
+    """Return `sloth status` as the hint for a cluster that sloth created, or else a request to the server itself."""
     try:
         if target.made_by_sloth():
             return f"{_OURS} --cluster {target.options.cluster}" if target.options.cluster else _OURS

@@ -29,7 +29,11 @@ def _default_file(target: KubeTarget) -> Path:
 
 
 def change_file(target: KubeTarget, edit: Callable[[Edited], None], path: Path | None = None, *, current: bool = False) -> Path:
-    """Edit that file, the one with the `current` context, or the one for new entries, which is created. Raises StateError."""
+    """Edit a kubeconfig file, and return its path.
+
+    The file is `path`, or with `current` the file that sets the current context, or else the file for new entries, which is
+    created. Raises StateError.
+    """
     if current:
         path = next((path for path, document in _documents(target).items() if document.get("current-context")), None)
     path = path or _default_file(target)
@@ -45,7 +49,10 @@ def change_file(target: KubeTarget, edit: Callable[[Edited], None], path: Path |
 
 
 class Entry:
-    """A cluster, user or context, which may not exist yet. `fields`: as its file has them. Raises UsageError without a name."""
+    """A cluster, user or context of the kubeconfig, which may not exist yet. `fields` holds the entry as its file has it.
+
+    Raises UsageError without a name.
+    """
 
     def __init__(self, target: KubeTarget, section: str, name: str) -> None:
         self._target, self._section, self._name, self._kind = target, section, name, SECTIONS[section]

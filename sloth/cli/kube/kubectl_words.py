@@ -1,4 +1,4 @@
-"""What kubectl's command line has and `sloth kube` lacks or names differently.
+"""Lists the subcommands and options of kubectl that `sloth kube` lacks or names differently.
 
 Each option of kubectl is either an option of the verb or in one of the tables here; tests ask kubectl for its options.
 """
@@ -108,7 +108,7 @@ LONG_NAMES = {
 
 
 def verb_first(words: Sequence[str]) -> list[str]:
-    """Move options before the verb behind it. `auth can-i` counts as one verb."""
+    """Move the options that precede the subcommand to after it. `auth can-i` counts as one subcommand."""
     at = 0
     while at < len(words) and words[at].startswith("-") and words[at] not in ("-h", "--help", "--"):
         at += 2 if words[at] in _VALUED else 1

@@ -1,4 +1,4 @@
-"""Finds the verb that a command line names, and imports only its module."""
+"""Finds the subcommand that a command line names, and imports only that subcommand's module."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.cli.kube.kubectl_words import SHORT, verb_first
 
 
 def find(words: Sequence[str]) -> tuple[str, list[str]]:
-    """The longest name of a verb, or of a group of them, that the words begin with; and the other words."""
+    """Return the longest subcommand or group name with which `words` begins, and the remaining words."""
     name, rest = "", [*words]
     while rest:
         first, *others = rest
@@ -29,7 +29,10 @@ def find(words: Sequence[str]) -> tuple[str, list[str]]:
 
 
 def load(word: str = "") -> None:
-    """Load the modules that are named after this word; all of them if no verb there begins with it."""
+    """Import the modules that are named after `word`.
+
+    If they define no subcommand that begins with `word`, import all modules.
+    """
     names = [name.removesuffix(".py") for name in os.listdir(verbs.__path__[0]) if name.endswith(".py")]
     own = word.replace("-", "_")
     for name in names:

@@ -1,4 +1,4 @@
-"""One verb in several clusters side by side: `sloth kube VERB --clusters a,b`, `--all-clusters`.
+"""Runs one subcommand in several clusters in parallel: `sloth kube VERB --clusters a,b`, or `--all-clusters`.
 
 What comes of each is shown under its name; tables become one with the column CLUSTER. A cluster where it fails is said on
 stderr and does not hide the others.
@@ -28,7 +28,7 @@ Verb = Callable[[KubeTarget], Outcome]
 
 @dataclass(frozen=True)
 class Rows:
-    """A table as the data of an outcome, header row first. `head`: show that row."""
+    """A table as the data of an outcome, header row first. `head` says whether to show the header row."""
 
     rows: Sequence[Sequence[str]]
     head: bool = True
@@ -42,13 +42,13 @@ class _Result:
 
 
 def tabled(kind: str, rows: Sequence[Sequence[str]], *, head: bool = True) -> Outcome:
-    """A table that can be joined with those of other clusters."""
+    """Return an outcome with a table that can be merged with the tables of other clusters."""
     shown = rows if head else rows[1:]
     return Outcome(kind, data=Rows(rows, head), text=aligned(shown) if shown else "")
 
 
 def everywhere(target: KubeTarget, names: Sequence[str], verb: Verb) -> Outcome:
-    """Run a verb in all clusters. The exit code is that of the first failure."""
+    """Run a subcommand in all named clusters. The exit code is that of the first failure."""
     results: dict[str, _Result] = {}
     for each in _runs(target, names, verb):
         results[each.name] = each
@@ -61,7 +61,10 @@ def everywhere(target: KubeTarget, names: Sequence[str], verb: Verb) -> Outcome:
 
 
 def _runs(target: KubeTarget, names: Sequence[str], verb: Verb) -> Iterator[_Result]:
-    """Yield each result when it is there. The threads are daemons, so Ctrl-C ends a verb that follows something."""
+    """Yield each cluster's result as soon as it is ready.
+
+    The threads are daemons, so Ctrl-C ends a subcommand that follows a stream.
+    """
     results: queue.SimpleQueue[_Result | BaseException] = queue.SimpleQueue()
     left = iter(names)
     lock = threading.Lock()
@@ -117,7 +120,7 @@ def _joined(outcomes: Sequence[tuple[str, Outcome]]) -> Outcome:
 
 
 def _one_table(tables: Sequence[tuple[str, Rows]]) -> Outcome:
-    """The columns are the first cluster's."""
+    """Merge the clusters' tables into one table, with the columns of the first cluster."""
     titles = next((table.rows[0] for _, table in tables if table.rows), [])
     rows = [["CLUSTER", *titles]]
     for name, table in tables:
@@ -128,7 +131,7 @@ def _one_table(tables: Sequence[tuple[str, Rows]]) -> Outcome:
 
 
 def align_row(row: Sequence[str], titles: Sequence[str], wanted: Sequence[str]) -> list[str]:
-    """The cells of a row for these columns: servers of other versions may have others."""
+    """Return the cells of a row for the `wanted` columns. Servers of other versions may have other columns."""
     cells = dict(zip(titles, row, strict=True))
     return [cells.get(title, "") for title in wanted]
 

@@ -32,7 +32,7 @@ Render = Callable[[Sequence[Object], bool, bool], str]
 
 
 def renderer(form: str, *, strict: bool = False) -> Render | None:
-    """The function that renders whole objects in this format; None for tables of the server. Raises UsageError.
+    """Return the function that renders objects in the format `form`, or None for the server's tables. Raises UsageError.
 
     `strict`: a template fails for a missing field.
     """
@@ -85,7 +85,7 @@ def _read(name: str) -> str:
 
 @cache
 def _read_pipe(name: str) -> str:
-    """A format is checked before it is used, and a pipe can be read only once."""
+    """Read a pipe and cache the text, because a format is checked before it is used and a pipe can be read only once."""
     return Path(name).read_text(encoding="utf-8")
 
 
@@ -102,7 +102,7 @@ def _whole(items: Sequence[Object], single: bool) -> Object:
 
 
 def is_exact(form: str) -> bool:
-    """Whether a template says all of the output, its last line break too."""
+    """Return whether the format is a template, which defines the entire output, including the final line break."""
     return form.startswith(("jsonpath", "go-template"))
 
 

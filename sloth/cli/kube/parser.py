@@ -1,4 +1,4 @@
-"""Reads the command line of one verb, in the spellings that kubectl accepts (pflag). argparse only formats the help.
+"""Parses the command line of one subcommand, in the spellings that kubectl accepts (pflag). argparse only formats the help.
 
 No option is dropped: each one that is typed becomes a value for the verb, is refused, or is in a table of `kubectl_words`.
 """
@@ -34,7 +34,7 @@ _FORMER_FLAGS = {"--dry-run": ("client", "none"), "--cascade": ("background", "o
 
 
 class Parser(argparse.ArgumentParser):
-    """Reads the words of one verb."""
+    """Parses the command line of one subcommand."""
 
     def __init__(self, verb: Verb) -> None:
         super().__init__(prog=f"sloth kube {verb.name}", add_help=False, allow_abbrev=False)
@@ -79,7 +79,7 @@ class Parser(argparse.ArgumentParser):
 
     @property
     def ends_options(self) -> bool:
-        """Whether options after the first argument are another program's."""
+        """Whether the options after the first argument belong to another program."""
         return any(isinstance(each.mark, Argument) and each.mark.ends_options for each in self.arguments)
 
     def _add(self, parameter: Parameter) -> None:
@@ -101,7 +101,7 @@ class Parser(argparse.ArgumentParser):
             section.add_argument(*names, help=text, metavar=metavar, choices=_choices(kind) or None, required=parameter.required)
 
     def read(self, words: Sequence[str], say: Callable[[str], None]) -> dict[str, Any] | None:
-        """The values that were given, by the keys of their parameters; None if help is wanted.
+        """Parse `words`. Return the given values by the keys of their parameters, or None if help was requested.
 
         `say` is told what is ignored. Raises UsageError.
         """
@@ -129,7 +129,7 @@ class Parser(argparse.ArgumentParser):
         return values
 
     def _split(self, words: Sequence[str]) -> tuple[list[tuple[str, str | None]], list[str], list[str]]:
-        """Options with their values, and the other words before and after `--`."""
+        """Split `words` into the options with their values, the arguments before `--`, and the arguments after `--`."""
         options: list[tuple[str, str | None]] = []
         others, rest = [], [*reversed(words)]
         while rest and (word := rest.pop()) != "--":
@@ -144,7 +144,7 @@ class Parser(argparse.ArgumentParser):
         return options, others, [*reversed(rest)]
 
     def _split_short(self, word: str) -> Iterator[tuple[str, str | None]]:
-        """`-itn=shop` as `-i`, `-t` and `-n shop`."""
+        """Split combined short options, such as `-itn=shop` into `-i`, `-t` and `-n shop`."""
         for at in range(1, len(word)):
             name, behind = f"-{word[at]}", word[at + 1 :]
             if behind and (behind.startswith("=") or self._takes_value(name)):
@@ -165,7 +165,7 @@ class Parser(argparse.ArgumentParser):
         return rest.pop() if rest else None
 
     def _check_subverb(self, words: Sequence[str]) -> None:
-        """`create nothing --value 1` lacks the verb, not the option."""
+        """Raise UsageError for an unknown subcommand, so that `create nothing --value 1` is not reported as an unknown option."""
         name = f"{self.verb.name} {words[0]}" if words else ""
         if name in kubectl_words.VERBS or (name and self.verb.name in GROUPS):
             advice = kubectl_words.VERBS.get(name, "write a manifest, then: sloth kube create -f FILE")
@@ -173,7 +173,7 @@ class Parser(argparse.ArgumentParser):
             raise UsageError("usage/command-line", summary, hint=f"{self.prog} --help")
 
     def _check_foreign(self, name: str, text: str | None, say: Callable[[str], None]) -> None:
-        """An option that the verb lacks. Raises UsageError, unless it asks for what sloth does anyway or has no meaning."""
+        """Raise UsageError for an unknown option, unless it has no effect or asks for what sloth does anyway."""
         long, on = LONG_NAMES.get(name, name), True if text is None else _BOOLEANS.get(text)
         if long in NO_MEANING_FLAGS or long in NO_MEANING_VALUED:
             say(f"{name} has no effect here")
@@ -190,7 +190,7 @@ class Parser(argparse.ArgumentParser):
         raise UsageError("usage/command-line", f"`{self.prog}` has no option {name}", hint=f"use {near[0]}" if near else hint)
 
     def _assign(self, before: list[str], after: list[str]) -> dict[str, Any]:
-        """The values of the arguments. What follows `--` belongs to a command, if the verb takes one."""
+        """Assign the words to the positional arguments. Words after `--` belong to a command, if the subcommand takes one."""
         has_command = any(each.mark.name.startswith("-- ") for each in self.arguments)
         words, command = ([*before], after) if has_command else ([*before, *after], [])
         values: dict[str, Any] = {}
@@ -204,7 +204,7 @@ class Parser(argparse.ArgumentParser):
         return values
 
     def _convert(self, parameter: Parameter, name: str, text: str | None) -> Any:
-        """The value of an option. Raises UsageError."""
+        """Convert an option's text to the parameter's type. Raises UsageError."""
         mark, kind = parameter.mark, parameter.kind
         assert isinstance(mark, Option)  # noqa: S101  only options have names
         if kind is bool:
@@ -225,7 +225,10 @@ class Parser(argparse.ArgumentParser):
             self.error(f"{name}: `{text}` is not a number")
 
     def bound(self, function: Callable[..., Any], values: Mapping[str, Any]) -> dict[str, Any]:
-        """The arguments for a function, of the values by their keys: an option group is made of those of its fields."""
+        """Build the keyword arguments for `function` from the parsed `values`.
+
+        An option group is built from its fields' values.
+        """
         found = {}
         for name, part in self.parts[function].items():
             if not isinstance(part, Parameter):
@@ -239,7 +242,7 @@ class Parser(argparse.ArgumentParser):
 
 
 def _is_variable(text: str) -> bool:
-    """Tell the values of `--env` that `run` and `set env` take from an overlay's name: `NAME=VALUE`, `NAME-` and `-`."""
+    """Return whether an `--env` value is `NAME=VALUE`, `NAME-` or `-`, as `run` and `set env` take, and not an overlay's name."""
     return "=" in text or text.endswith("-")
 
 

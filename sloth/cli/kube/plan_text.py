@@ -1,4 +1,4 @@
-"""A plan of the apply engine as text, for people."""
+"""Formats the plan of an apply as text for people."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _WORDS = {
 
 
 def render(plan: Plan) -> str:
-    """One line per object, indented lines for its fields, and the totals."""
+    """Format a plan with one line per object, indented lines for the object's fields, and the totals."""
     lines: list[str] = []
     for change in plan.changes:
         if change.action == "same" and not change.stays:
@@ -51,12 +51,12 @@ def _kind(entry: Entry) -> str:
 
 
 def _holders(change: Change) -> str:
-    """Who set a field that the manifest lacks, and the option that removes it."""
+    """Name the managers that set a field that the manifest lacks, and the option that removes the field."""
     options = " ".join(f"--take-over {name}" for name in change.holders)
     return f"set by {', '.join(change.holders)}; {options} removes it"
 
 
 def named(change: Change) -> str:
-    """`deployment.apps shop/web`."""
+    """Format the changed object's kind and name, such as `deployment.apps shop/web`."""
     entry = change.entry
     return f"{_kind(entry)} {entry.namespace}/{entry.name}" if entry.namespace else f"{_kind(entry)} {entry.name}"

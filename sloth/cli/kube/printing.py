@@ -1,4 +1,4 @@
-"""How a verb reports on its objects: kubectl's lines or `--output`, and the objects for which it failed."""
+"""Reports what a subcommand did to its objects, as kubectl's lines or in the `--output` format, and which objects failed."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ MissingKeys = Annotated[
 
 
 class Printing(msgspec.Struct, OptionGroup, frozen=True):
-    """The options of every verb that can print its objects."""
+    """The options of every subcommand that can print its objects."""
 
     output: Annotated[
         str, Option("--output", "-o", metavar="FORMAT", help="Print the objects: name, yaml, json, jsonpath=..., go-template=...")
@@ -53,7 +53,7 @@ class Printing(msgspec.Struct, OptionGroup, frozen=True):
         return "" if form == "text" else form
 
     def render(self, items: Sequence[Object], *, as_list: bool = False) -> Outcome:
-        """The objects one after the other, or as one List."""
+        """Render the objects one after the other, or as one List."""
         from sloth.cli.kube.formats.objects import without_managers
 
         render = renderer(self.form, strict=not self.missing_keys)
@@ -84,17 +84,17 @@ def output_format(output: str, template: str) -> str:
 
 
 def kind_of(item: Object) -> str:
-    """`deployment.apps`."""
+    """Return an object's kind with its group, such as `deployment.apps`."""
     return f"{item['kind'].lower()}.{str(item['apiVersion']).rpartition('/')[0]}".rstrip(".")
 
 
 def name_of(item: Object) -> str:
-    """`deployment.apps/web`."""
+    """Return an object's kind and name, such as `deployment.apps/web`."""
     return f"{kind_of(item)}/{(item.get('metadata') or {}).get('name') or '<unknown>'}"
 
 
 class Results:
-    """Collects what a verb did. A failure of one object does not stop the others, and is reported after them."""
+    """Collects what a subcommand did. A failure of one object does not stop the others, and is reported after them."""
 
     def __init__(self, target: KubeTarget, printing: Printing | None = None, dry_run: str = "none") -> None:
         self._target, self._printing, self._note = target, printing or Printing(), _DRY_RUN_NOTES.get(dry_run, "")
@@ -103,7 +103,7 @@ class Results:
         self.errors: list[SlothError] = []
 
     def add(self, item: Object, action: str) -> None:
-        """Note an object with what happened to it; without an action it gets no line."""
+        """Record an object and the `action` that was taken on it. Without an action, the object gets no output line."""
         self.items.append(item)
         if action:
             self.add_line(f"{name_of(item)} {action}")
@@ -112,7 +112,7 @@ class Results:
         self.lines.append(printable(line) + self._note)
 
     def for_each(self, items: Iterable[T], act: Callable[[T], object]) -> None:
-        """Act on each and keep its failure. Stops early only if the cluster cannot be used any more."""
+        """Call `act` on each item, and collect the errors. Stop early only if the cluster can no longer be used."""
         for item in items:
             try:
                 act(item)
@@ -122,7 +122,7 @@ class Results:
                     return
 
     def outcome(self) -> Outcome:
-        """What was done, then the failures. Raises them if nothing was done."""
+        """Return an outcome that shows what was done, then the errors. Raises the errors if nothing was done."""
         if self._printing.form:
             done = self._printing.render(self.items) if self.items else Outcome("KubeChange")
         else:

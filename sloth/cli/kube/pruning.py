@@ -1,4 +1,4 @@
-"""`apply --prune` with `--selector` or `--all`: what was applied before and is not among the manifests any more."""
+"""Finds the previously applied objects that the manifests no longer have, for `apply --prune` with `--selector` or `--all`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _FOREIGN_LABELS = ("applyset.kubernetes.io/", "sloth.dev/")
 def find_prunable(
     client: Client, plan: Plan, labels: str, allowlist: Sequence[str], *, namespace: str, guarded: bool
 ) -> list[Change]:
-    """Search the namespaces of the manifests, and `namespace`. `guarded`: delete namespaces and CRDs too. Raises SlothError."""
+    """Find the objects to prune in the manifests' namespaces and in `namespace`.
+
+    With `guarded`, namespaces and CRDs are deleted too. Raises SlothError.
+    """
     kinds = [client.resource(name.removeprefix("core/")) for name in allowlist or _KINDS.split()]
     namespaces = sorted({each.entry.namespace for each in plan.changes if each.entry.namespace} | {namespace} - {""})
     seen = {each.entry.key for each in plan.changes}

@@ -1,4 +1,4 @@
-"""`sloth kube get` in one cluster: what to ask, and the answer."""
+"""Implements `sloth kube get` in one cluster: the query and its result."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class Question(msgspec.Struct, frozen=True):
-    """What to ask, and the format of the answer. `namespace` is empty for that of the context, `*` for all.
+    """The objects to get, and the output format. `namespace` is empty for the context's namespace, or `*` for all namespaces.
 
     `columns`: labels that have a column each; `sort`: a JSONPath; `size`: objects a page, 0 for all at once; `managers`: whole
     objects with `managedFields`; `kinds`: the kind before each name, even if there is just one.
@@ -53,7 +53,7 @@ class Question(msgspec.Struct, frozen=True):
 
 
 class Part(msgspec.Struct):
-    """The objects of one kind: pages of its table, or whole objects. `place`: the namespace of the names."""
+    """The objects of one kind, as pages of a table or as full objects. `place` is the namespace of the named objects."""
 
     resource: Resource
     named: Sequence[str]
@@ -64,7 +64,7 @@ class Part(msgspec.Struct):
     """Named by a folder or by several files, whose output is a List however many objects they hold."""
 
     def rows(self, question: Question, *, several: bool) -> list[list[str]]:
-        """The table, titles first. With `several` kinds, the kind is before each name."""
+        """Return the table's rows, titles first. With `several` kinds, each name is prefixed with the kind."""
         columns = next((page["columnDefinitions"] for page in self.pages if page.get("columnDefinitions")), ())
         shown = [at for at, column in enumerate(columns) if question.form == "wide" or not column.get("priority")]
         kind = f"{word(self.resource)}/" if shown and (several or question.kinds) else ""
@@ -81,13 +81,13 @@ class Part(msgspec.Struct):
 
 
 def _labels(there: dict[str, str], question: Question) -> list[str]:
-    """Cells for the labels that have a column, and one for all of them."""
+    """Return a cell for each label that has its own column, and one cell with all labels if that was requested."""
     whole = ",".join(f"{key}={value}" for key, value in sorted(there.items())) or "<none>"
     return [cell(there.get(each, "")) for each in question.columns] + [cell(whole)] * question.all_labels
 
 
 class Answer(msgspec.Struct):
-    """The answer of one cluster. `namespace` is the one that was asked for."""
+    """The result of a query in one cluster. `namespace` is the namespace that was queried."""
 
     parts: list[Part]
     namespace: str
@@ -95,11 +95,11 @@ class Answer(msgspec.Struct):
 
     @property
     def single(self) -> bool:
-        """Whether it is about one object that was named."""
+        """Whether the query named exactly one object."""
         return len(self.parts) == 1 and len(self.parts[0].named) == 1 and not self.parts[0].of_many
 
     def items(self, question: Question) -> list[Object]:
-        """All objects; JSON and YAML hide managedFields. Raises UsageError if none has the field to sort by."""
+        """Return all objects. JSON and YAML hide managedFields. Raises UsageError if no object has the field to sort by."""
         from sloth.cli.kube.formats.objects import without_managers
 
         found = [item for part in self.parts for item in part.items]
@@ -110,17 +110,17 @@ class Answer(msgspec.Struct):
         return found if question.shows_managers else [without_managers(item) for item in found]
 
     def names(self, question: Question) -> list[str]:
-        """`pod/web` and so on."""
+        """Return the objects' names with their kinds, such as `pod/web`."""
         return [cell(name_of(item)) for item in self.items(question)]
 
 
 def word(resource: Resource) -> str:
-    """`pod`, `deployment.apps`: what stands before a name."""
+    """Return the kind as it precedes a name, such as `pod` or `deployment.apps`."""
     return f"{resource.kind.lower()}.{resource.group}".rstrip(".")
 
 
 def rendered(question: Question, items: Sequence[Object], *, single: bool) -> Outcome:
-    """Whole objects in the form that was asked for."""
+    """Render full objects in the requested output format."""
     if not items and (single or question.missing_ok):
         return Outcome("KubeGet")
     render = renderer(question.form, strict=not question.missing_keys)
@@ -129,7 +129,7 @@ def rendered(question: Question, items: Sequence[Object], *, single: bool) -> Ou
 
 
 def get_objects(target: KubeTarget, question: Question) -> Outcome:
-    """The verb without its command line, in one cluster. Raises SlothError."""
+    """Run `sloth kube get` in one cluster, from an already parsed query. Raises SlothError."""
     if question.form not in TABLES:
         renderer(question.form)  # a form that is none is said before anything is asked
     with target.client() as client:
@@ -152,7 +152,7 @@ def _show(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
 
 
 def ask(client: Client, question: Question, target: KubeTarget) -> Answer:
-    """Ask one cluster. What it refuses of single objects or of one of several kinds is in the answer. Raises SlothError."""
+    """Query one cluster. Errors for single objects, or for one of several kinds, are part of the result. Raises SlothError."""
     results = Results(target)
     parts = parts_of(client, question, target, results)
     tables = question.form in TABLES
@@ -182,7 +182,7 @@ def _listed(client: Client, part: Part, question: Question, query: Mapping[str, 
 
 
 def _join_tables(parts: Sequence[Part]) -> list[Part]:
-    """Neighbours of one kind are one table."""
+    """Merge adjacent parts of the same kind into one table."""
     joined: list[Part] = []
     for part in parts:
         if joined and joined[-1].resource.full_name == part.resource.full_name:
@@ -193,7 +193,7 @@ def _join_tables(parts: Sequence[Part]) -> list[Part]:
 
 
 def parts_of(client: Client, question: Question, target: KubeTarget, results: Results) -> list[Part]:
-    """The kinds and names to ask one cluster for. Raises UsageError, KubernetesError."""
+    """Resolve the query to the kinds and names to request from one cluster. Raises UsageError, KubernetesError."""
     if bool(question.what) == bool(question.files):
         raise UsageError("kube/target", "name a kind, or a file with --filename", hint="sloth kube get pods")
     if question.files:
@@ -213,7 +213,7 @@ def parts_of(client: Client, question: Question, target: KubeTarget, results: Re
 
 
 def sorted_pages(pages: list[Object], path: str) -> list[Object]:
-    """One page of all rows by that field of their objects. Raises UsageError."""
+    """Merge the pages into one page, with the rows sorted by the field `path` of their objects. Raises UsageError."""
     from sloth.cli.kube.formats.ordering import ordered
 
     rows = ordered([row for page in pages for row in page.get("rows") or ()], path, lambda row: row["object"])

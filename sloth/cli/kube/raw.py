@@ -1,4 +1,4 @@
-"""`--raw`: one request to a path of the API, and the server's answer byte by byte."""
+"""Implements `--raw`, which sends one request to a path of the API and prints the response unchanged."""
 
 from __future__ import annotations
 

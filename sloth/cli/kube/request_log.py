@@ -9,7 +9,7 @@ from sloth.kube.telemetry.observer import About, Begun, Outcome
 
 
 class RequestLog:
-    """An observer of the client."""
+    """A client observer that logs one line for each request."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self._say = say
@@ -28,4 +28,4 @@ class RequestLog:
         return Begun(end)
 
     def flush(self) -> None:
-        """Nothing is held back."""
+        """Do nothing, because no lines are buffered."""

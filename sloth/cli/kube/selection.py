@@ -1,4 +1,4 @@
-"""Which objects a verb is about: by name, by manifest or by selector. All verbs resolve them here, by the same rules."""
+"""Resolves the objects that a subcommand acts on, by name, manifest or selector. All subcommands use the same rules."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Everywhere = Annotated[bool, Option("--all-namespaces", "-A", help="In all names
 
 
 class Selected(msgspec.Struct, frozen=True):
-    """One object. `listed`: as a list returned it; `manifest`: as a file has it."""
+    """One selected object. `listed` is the object as a list request returned it, and `manifest` as a file has it."""
 
     resource: Resource
     namespace: str
@@ -56,7 +56,7 @@ class Selected(msgspec.Struct, frozen=True):
 
 
 class Filenames(msgspec.Struct, OptionGroup, frozen=True):
-    """Objects by their manifests, where a verb also takes their names."""
+    """The options that select objects by their manifests, for a subcommand that also takes object names."""
 
     files: Annotated[
         list[str] | None, Option("--filename", "-f", metavar="FILE", help="The objects named in these manifests; - for stdin.")
@@ -71,7 +71,7 @@ class Filenames(msgspec.Struct, OptionGroup, frozen=True):
         return bool(self.files or self.kustomize)
 
     def read(self, target: KubeTarget, *, local: bool = False) -> list[Manifest]:
-        """The manifests. Warns of subfolders that kubectl would not have read. Raises UsageError, KubernetesError."""
+        """Read the manifests. Warn about subdirectories that kubectl would not have read. Raises UsageError, KubernetesError."""
         from sloth.manifests.sources import Sources
 
         sources = Sources(self.files or (), self.kustomize or (), below=self.recursive is not False)
@@ -82,7 +82,7 @@ class Filenames(msgspec.Struct, OptionGroup, frozen=True):
 
 
 class Selection(Filenames, frozen=True):
-    """Objects by manifest or selector, where a verb also takes their names."""
+    """The options that select objects by manifest or selector, for a subcommand that also takes object names."""
 
     labels: Annotated[str, Option("--selector", "-l", metavar="LABELS", help="Objects with these labels: app=web,tier!=db.")] = ""
     fields: Fields = ""
@@ -95,7 +95,7 @@ class Selection(Filenames, frozen=True):
 
     @property
     def has_selector(self) -> bool:
-        """Whether the cluster says which objects these are, and not the command line."""
+        """Whether the objects are selected by a selector or `--all`, rather than named on the command line."""
         return bool(self.labels or self.fields or self.every)
 
     def read(self, target: KubeTarget, *, local: bool = False) -> list[Manifest]:
@@ -112,7 +112,7 @@ class Selection(Filenames, frozen=True):
         whole_kind: bool = False,
         only_one: bool = False,
     ) -> list[Selected]:
-        """Kind, namespace and name of each object. Manifests of unknown kinds are failures in `results`.
+        """Return the kind, namespace and name of each selected object. Manifests of unknown kinds become errors in `results`.
 
         `whole_kind`: a kind without names means all its objects. `only_one`: a precondition is about one object.
         Raises UsageError, ApiError.
@@ -138,7 +138,7 @@ class Selection(Filenames, frozen=True):
         whole_kind: bool = False,
         only_one: bool = False,
     ) -> list[Object]:
-        """The same objects as they are in the cluster. Those that cannot be read are failures in `results`."""
+        """Fetch the selected objects from the cluster. Objects that cannot be read become errors in `results`."""
         selected = self.resolve(target, client, what, results, hint, whole_kind=whole_kind, only_one=only_one)
         if not selected and not results.errors:
             target.say("No resources found")
@@ -189,7 +189,7 @@ def _of_manifest(client: Client, manifest: Manifest) -> Selected:
 
 
 def parse_targets(client: Client, what: Sequence[str]) -> list[tuple[Resource, list[str]]]:
-    """Kinds with names: `pods`, `pods a b`, `pod/a svc/b`, `pods,svc`, `all`. Raises UsageError."""
+    """Parse arguments such as `pods`, `pods a b`, `pod/a svc/b`, `pods,svc` or `all` into kinds and names. Raises UsageError."""
     found: list[tuple[Resource, list[str]]] = []
     for kind, names in _split_targets(what):
         # An unset variable in a script must not select everything.

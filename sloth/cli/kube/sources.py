@@ -41,7 +41,7 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
     plain_http: Annotated[bool, Option("--allow-http", help="Allow http:// URLs without a checksum.")] = False
 
     def sources(self, target: KubeTarget, set_name: str = "") -> Sources:
-        """The sources, made once for all clusters. Raises UsageError."""
+        """Return the manifest sources, which are built once for all clusters. Raises UsageError."""
         return target.shared("sources", lambda: self._sources(target.namespace, set_name))
 
     def _sources(self, namespace: str, set_name: str) -> Sources:
@@ -106,7 +106,7 @@ def with_labels(found: Sequence[Manifest], selector: str) -> list[Manifest]:
 
 
 def require_objects(found: list[T], action: str) -> list[T]:
-    """Raise KubernetesError if there are none: the program that writes to the pipe has probably failed."""
+    """Return `found`. Raises KubernetesError if it is empty, because the program that writes to the pipe has probably failed."""
     if not found:
         raise KubernetesError(
             "kube/nothing-there",

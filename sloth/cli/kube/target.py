@@ -1,4 +1,4 @@
-"""Which cluster a verb of `sloth kube` works on, and as whom: the options that all verbs share."""
+"""Defines the options that all `sloth kube` subcommands share, which select the cluster and the user."""
 
 # Without `from __future__ import annotations`: each command reads the options here, and would compile them from strings.
 
@@ -47,14 +47,14 @@ class Once(msgspec.Struct):
 
 
 class Clusters(msgspec.Struct, OptionGroup, frozen=True):
-    """The clusters of a verb that runs in several: their names, or all."""
+    """The options that select several clusters for a subcommand, by name or all of them."""
 
     names: Annotated[str, Option("--clusters", metavar="A,B", help="Run in these clusters in parallel.", section=_CLUSTER)] = ""
     every: Annotated[bool, Option("--all-clusters", help="Run in all known clusters in parallel.", section=_CLUSTER)] = False
 
 
 class Common(msgspec.Struct, OptionGroup, frozen=True):
-    """What `sloth kube` has of the common options of all commands."""
+    """The common options of all sloth commands that `sloth kube` also supports."""
 
     cluster: Annotated[str, Option("--cluster", metavar="NAME", help="A cluster that sloth knows.", section=_CLUSTER)] = ""
     env: Annotated[str, Option("--env", metavar="ENV", help="The cluster of the overlay sloth.d/ENV.yaml.", section=_CLUSTER)] = (
@@ -99,7 +99,7 @@ class Login(msgspec.Struct, OptionGroup, frozen=True):
     password: Annotated[str, Option("--password", hidden=True, section=_LOGIN)] = ""
 
     def overrides(self) -> Overrides:
-        """The same as fields of a kubeconfig. Raises UsageError."""
+        """Convert the login options to overrides for the fields of a kubeconfig. Raises UsageError."""
         if self.insecure and self.authority:
             summary = "use --certificate-authority or --insecure-skip-tls-verify, not both"
             raise UsageError("kube/target", summary, hint="leave --insecure-skip-tls-verify out")
@@ -237,7 +237,10 @@ class KubeTarget(msgspec.Struct, frozen=True):
             confirm(self.options.user, f"{self.label}: {question}" if self.label else question)
 
     def shared(self, name: str, make: Callable[[], T]) -> T:
-        """A value that all clusters share, made by the first one: stdin can be read only once."""
+        """Return a value that all clusters share, and call `make` only the first time.
+
+        For example, stdin can be read only once.
+        """
         with self.once.lock:
             if name not in self.once.kept:
                 self.once.kept[name] = make()

@@ -1,4 +1,4 @@
-"""`sloth kube` inside the Typer app: one command that hands all its words on, and completes them."""
+"""Registers `sloth kube` in the Typer app as one command that forwards all its arguments and completes them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
-    """The next words that the command line can have, with their help: verbs, or options of the verb."""
+    """Return the subcommands or options that can come next on the command line, each with its help text."""
     from sloth.cli.kube.arguments import VERBS
     from sloth.cli.kube.lookup import find, load
     from sloth.cli.kube.parser import Parser
@@ -29,15 +29,15 @@ def completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
 
 
 class KubeCommand(TyperCommand):
-    """Reads no word itself: options and `--` reach `sloth.cli.kube.command` as they were typed."""
+    """A command that parses nothing itself, so options and `--` reach `sloth.cli.kube.command` as they were typed."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Keep the words."""
+        """Store the arguments unparsed."""
         ctx.args = list(args)
         return args
 
     def shell_complete(self, ctx: Any, incomplete: str) -> list[CompletionItem]:
-        """Verbs, or the options of a verb."""
+        """Complete subcommands, or the options of a subcommand."""
         from typer._click.shell_completion import CompletionItem
 
         return [CompletionItem(word, help=text) for word, text in completions(ctx.args, incomplete)]

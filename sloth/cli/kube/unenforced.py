@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def warn_unenforced(target: KubeTarget, plan: Plan) -> None:
-    """Say it once, after the first NetworkPolicies. Only for clusters that sloth made. Raises SlothError."""
+    """Warn once if the plan creates NetworkPolicies that nothing enforces, in a cluster that sloth created. Raises SlothError."""
     new = any(each.action == "create" and each.entry.kind == "NetworkPolicy" for each in plan.changes)
     if not new or not target.made_by_sloth():
         return

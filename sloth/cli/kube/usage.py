@@ -1,4 +1,4 @@
-"""Reads what nodes and pods use from the metrics API."""
+"""Reads the resource usage of nodes and pods from the metrics API."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
 
 
 def top_nodes(client: Client, labels: str = "", *, capacity: bool = False) -> list[Usage]:
-    """What every node uses, and has for pods or with `capacity` in all. Raises KubernetesError (no metrics API), ApiError."""
+    """Return each node's usage, and its allocatable resources or, with `capacity`, its total capacity.
+
+    Raises KubernetesError (no metrics API), ApiError.
+    """
     measured = _measured(client, "NodeMetrics", None, labels)
     if not measured:
         _require_measurements(client)
@@ -20,7 +23,7 @@ def top_nodes(client: Client, labels: str = "", *, capacity: bool = False) -> li
 def top_pods(
     client: Client, namespace: str | None = None, labels: str = "", *, fields: str = "", containers: bool = False
 ) -> list[Usage]:
-    """What every pod uses, or every container. Raises KubernetesError (no metrics API), ApiError."""
+    """Return the resource usage of each pod, or of each container. Raises KubernetesError (no metrics API), ApiError."""
     measured = _measured(client, "PodMetrics", namespace, labels)
     if not measured:
         _require_measurements(client)

@@ -1,4 +1,4 @@
-"""`sloth kube get --watch`: what there is, then every change as it comes, of one cluster or of several."""
+"""`sloth kube get --watch`: prints the existing objects and then every change, for one or several clusters."""
 
 from __future__ import annotations
 
@@ -36,7 +36,9 @@ def watch_objects(
     words: bool = False,
     stop: threading.Event | None = None,
 ) -> Outcome:
-    """Watch until Ctrl-C, --request-timeout or `stop`. `only`: without what there is; `words`: with EVENT.
+    """Print objects and their changes until Ctrl-C, --request-timeout or `stop`.
+
+    `only` omits the existing objects, and `words` adds the event type.
 
     Raises SlothError.
     """
@@ -80,7 +82,7 @@ def _watch(target: KubeTarget, question: Question, out: Printer, *, only: bool, 
 
 
 def machine_of(client: Client, part: Part, question: Question) -> Watch:
-    """The watch that fits: of rows for tables, else of objects."""
+    """Create the watch for the output format: a TableWatch for tables, otherwise a Watch of objects."""
     select = Select(fields=f"metadata.name={part.named[0]}") if part.named else question.select
     kind: Callable[..., Watch] = TableWatch if question.form in TABLES else Watch
     place = client.place(part.resource, part.place or question.namespace or None)
@@ -88,7 +90,7 @@ def machine_of(client: Client, part: Part, question: Question) -> Watch:
 
 
 def batches(client: Client, machine: Watch, question: Question, deadline: Deadline) -> Iterator[list[Event]]:
-    """Existing objects as one batch, then changes in batches as they come, until the deadline. Raises SlothError."""
+    """Yield the existing objects as one batch, then each batch of changes until the deadline. Raises SlothError."""
     stop = deadline.ended
     while not stop.is_set():
         wanted = machine.plan()
@@ -140,7 +142,7 @@ def _stream(client: Client, machine: Watch, wanted: Follow, deadline: Deadline) 
 
 @dataclass
 class Printer:
-    """Writes events to stdout, of several clusters side by side. Columns become wider and never narrower."""
+    """Writes the watch events of one or several clusters to stdout. Columns can grow but never shrink."""
 
     question: Question
     words: bool = False
@@ -151,7 +153,7 @@ class Printer:
     lock: threading.Lock = field(default_factory=threading.Lock)
 
     def take(self, events: Sequence[Event], machine: Watch, cluster: str, *, sort: str = "") -> None:
-        """Write these. Raises UsageError (no object has the field to sort by)."""
+        """Write the events to stdout. Raises UsageError if no object has the field to sort by."""
         if not events:
             return
         with self.lock:

@@ -1,4 +1,4 @@
-"""Options and requests that all verbs which change objects share."""
+"""The options and requests shared by all `sloth kube` subcommands that change objects."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Writing(Printing, frozen=True):
         return self.dry_run == "server"
 
     def client(self, target: KubeTarget) -> Client:
-        """A client that sends changes this way. Raises SlothError."""
+        """Open a client that uses the chosen field manager and validation mode. Raises SlothError."""
         client = target.client(manager=self.manager) if self.manager else target.client()
         set_validation(client, self.validate)
         return client
@@ -104,7 +104,7 @@ def set_validation(client: Client, mode: str) -> None:
 
 
 def change_cause(target: KubeTarget) -> Object:
-    """The merge patch of --record."""
+    """Return the merge patch for --record, which stores the command line in the change-cause annotation."""
     return {"metadata": {"annotations": {_CHANGE_CAUSE: target.once.command_line}}}
 
 
@@ -116,7 +116,7 @@ def with_last_applied(item: Object) -> Object:
 
 
 def check_creation(client: Client, item: Object) -> None:
-    """Before an object is deleted to be recreated: raise ApiError if the server would refuse the new one."""
+    """Raise ApiError if the server would reject the new object. Call this before deleting an object to recreate it."""
     try:
         client.create(item, dry_run=True)
     except ApiError as error:  # the server validates and admits an object before it sees that its name is taken

@@ -96,13 +96,13 @@ def refuse_own_key(context: RunContext, keys: Mapping[str, str]) -> None:
 
 @dataclass(frozen=True)
 class RequireKeysGone:
-    """A phase that refuses to continue while a node admits the keys, because their owner could fetch all new credentials."""
+    """A phase that fails while a node still accepts the keys, because their owner could fetch all new credentials."""
 
     keys: Collection[str]
     title: str = "Check that the nodes refuse the key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError."""
+        """Search the authorized_keys files on all nodes for the keys. Raises UsageError if a key is found."""
         patterns = " ".join(f"-e {quote(key)}" for key in self.keys)
         search = (
             f'if grep -sv \'^ *#\' "$home/.ssh/authorized_keys" | grep -qF {patterns}; then echo "$home/.ssh/authorized_keys"; fi'

@@ -115,7 +115,7 @@ class _SettleMoves:
 
 @dataclass(frozen=True)
 class _DropCopies:
-    """A phase that deletes the volume copies of the kept nodes, because their pods will make the copies outdated."""
+    """A phase that deletes the volume backups of the kept nodes, because their pods will make the backups outdated."""
 
     tools: Tools
     names: Sequence[str]

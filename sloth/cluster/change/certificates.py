@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def retry_certificates(context: RunContext, result: Result, observed: Mapping[str, Observation]) -> list[str]:
-    """Restart failed attempts, and wait for them or for the effect of a changed issuer. Return the names of those sites."""
+    """Retry failed certificate issuance, and wait for the retries or for a changed issuer. Return the affected sites' names."""
     changes = {addon["name"]: addon["objects"] for addon in result.data.get("addons", ())}
     has_new_issuer = any(each["kind"] == "ClusterIssuer" for each in changes.get(CERT_MANAGER, ()))
     names = [

@@ -1,4 +1,4 @@
-"""Adds requests to the goal, which is the pending change saved in the state, and removes the completed parts.
+"""Adds requests to the pending change that is saved in the state, and removes the completed parts.
 
 All functions are pure.
 """
@@ -38,7 +38,7 @@ def drop_done(request: Request, record: Record) -> Request:
 
 
 def with_request(spec: ClusterSpec, record: Record, request: Request) -> Record:
-    """Return the state with the request added to its goal. Raises UsageError or ConfigError."""
+    """Return the state with the request added to its pending change. Raises UsageError or ConfigError."""
     goal = record.goal or Goal()
     recorded = {lease.name for lease in record.leases}
     # A node that was deleted but not recreated may appear only in the spec.
@@ -95,14 +95,14 @@ def with_successors(spec: ClusterSpec, record: Record, names: Sequence[str]) -> 
 
 
 def with_plan(record: Record, nodes: Plan) -> Record:
-    """Add the nodes that this plan adds and removes to the goal."""
+    """Return the state with the nodes that this plan adds and removes recorded in its pending change."""
     goal = record.goal or Goal()
     going = _drop([lease.name for lease in nodes.remove], goal.replace)
     return replace(record, goal=replace(goal, add=_join(goal.add, nodes.add), remove=_join(goal.remove, going)))
 
 
 def without_request(record: Record, request: Request) -> Record:
-    """Return the state with the completed request removed from its goal.
+    """Return the state with the completed request removed from its pending change.
 
     The goal is kept only for nodes that are still waiting, and for work that a repair left unfinished.
     """

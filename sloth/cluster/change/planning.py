@@ -26,7 +26,7 @@ from sloth.runtime.context import RunContext
 
 @dataclass(frozen=True, kw_only=True)
 class Change:
-    """A request together with the batches (`Turn`) that carry it out."""
+    """A request together with the batches that carry it out."""
 
     request: Request
     turns: Sequence[Turn]

@@ -1,4 +1,4 @@
-"""Saves a pending change (the goal) and its progress in the state."""
+"""Saves a pending change and its progress in the state."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from sloth.runtime.sync.older_spec import is_in_spec, with_edits
 
 
 def save_goal(context: RunContext, request: Request) -> None:
-    """Save the goal, and then write the request's edit to the spec file. Raises StateError or ConfigError."""
+    """Save the pending change, and then write the request's edit to the spec file. Raises StateError or ConfigError."""
     # Check the state first, because a command that finds a newer state restarts, and must not edit the file twice.
     context.guard.before_change(may_be_unchecked=request.edit is None or context.is_managed)
     before = context.record
@@ -72,20 +72,26 @@ def _has_edits_left(context: RunContext) -> bool:
 
 
 def finish_goal(context: RunContext, request: Request) -> None:
-    """Remove the request from the goal. This is the run's last save, after which the same command counts as a new request."""
+    """Remove the request from the pending change.
+
+    This is the run's last save, after which the same command counts as a new request.
+    """
     context.save(without_request(context.record, request))
 
 
 @dataclass(frozen=True)
 class RecordSpec:
-    """A phase that saves the spec in the goal before the nodes receive it. It runs after the checks that can reject the spec."""
+    """A phase that saves the spec in the pending change before the nodes receive it.
+
+    It runs after the checks that can reject the spec.
+    """
 
     command: str
     document: Mapping[str, Any]
     title: str = "Record the spec"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Save the spec in the goal. Raises StateError."""
+        """Save the spec in the pending change. Raises StateError."""
         return replace(cluster, record=(yield UpdateRecord(change=self._add_document)))
 
     def _add_document(self, record: Record) -> Record:

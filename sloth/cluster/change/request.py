@@ -44,7 +44,7 @@ class Request:
 
     @property
     def raises_schema(self) -> bool:
-        """Return whether this is an `up` for all nodes, which also replaces the sloth on the control plane."""
+        """Return whether this is an `up` for all nodes, which also replaces sloth's installation on the control plane."""
         return self.command.partition(" ")[0] == UP and not self.targets
 
     @property

@@ -51,7 +51,7 @@ class Result:
 
     @property
     def errors(self) -> list[SlothError]:
-        """List what the run has changed that does not work."""
+        """List the errors of the addons, sites and volumes that the run changed but that do not work."""
         return [*flat(list(self.cluster.broken_addons.values())), *self.site_errors, *self.volumes.errors]
 
 

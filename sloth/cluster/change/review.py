@@ -81,7 +81,7 @@ def _review_volumes(context: RunContext, change: Change, consent: Consent) -> Lo
 
 
 def _require_copies(change: Change, loss: Loss) -> None:
-    """Refuse to begin a removal whose drain would wait for a missing copy that the removal itself does not replace."""
+    """Refuse a removal whose drain would wait for a missing replica of a volume that the removal itself does not rebuild."""
     request = change.request
     if change.before.goal or not (request.replace or request.remove):
         return

@@ -1,4 +1,4 @@
-"""Splits a pending change into batches (`Turn`). Each batch is one pass through the phases of `up`. All functions are pure."""
+"""Splits a pending change into batches. Each batch is one pass through the phases of `up`. All functions are pure."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def plan_scaling(record: Record, request: Request) -> Turn:
 
 
 def begin_turn(record: Record, turn: Turn) -> Record:
-    """Return the state with this batch's nodes added to its goal."""
+    """Return the state with this batch's nodes added to its pending change."""
     record = with_plan(record, turn.plan)
     if not turn.spare_for or record.goal is None:
         return record

@@ -1,4 +1,4 @@
-"""Brings the sites back after their database was restored: their pods may still wait on connections to the lost server."""
+"""Restarts the clients of a restored database, because their pods may still wait on connections to the lost server."""
 
 from __future__ import annotations
 

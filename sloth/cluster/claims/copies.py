@@ -285,7 +285,7 @@ def _list_files(stored: StoredCopy) -> list[str]:
 
 
 def search_copies(place: Place, record: Record, names: Sequence[str]) -> Copies:
-    """Like `read_copies`, but read only the backups that are needed to restore the named PVCs or volumes."""
+    """Read only the backups that are needed to restore the named PVCs or volumes, instead of all backups."""
     search = search_catalogue(place, record.cluster, record)
     for name in names:
         search.find_copy(stand_in_for(name))

@@ -121,7 +121,7 @@ def _find_replicas(result: ClaimResult, client: Client, say: Say) -> Replicas | 
 
 
 def _serve_alone(result: ClaimResult, client: Client, say: Say) -> bool:
-    """The one node of a drill cannot run replicas."""
+    """Run a replicated database on one server, because a drill has only one node. Return whether it had replicas."""
     if replicas := _find_replicas(result, client, say):
         replicas.serve_alone()
     return bool(replicas)

@@ -41,7 +41,7 @@ class Mounter:
     server: str = ""
 
     def stop_workloads(self, token: str, claim: str) -> Generator[Order, Any, None]:
-        """Scale the claim's workloads to 0. Only `start_workloads` starts them again."""
+        """Scale the PVC's workloads to 0. Only `start_workloads` starts them again."""
         hook = {"claims": [claim], "stop": True, "before": [], "after": [], "timeout": END_SECONDS}
         command = f"{join(['echo', json.dumps(hook)])} | sh {HOLD} stop {token}"
         said = yield from self._try(f"stop the workloads of PVC {claim}", command)
@@ -75,7 +75,7 @@ class Mounter:
         return said[-1]
 
     def close(self, token: str) -> Generator[Order, Any, None]:
-        """Delete the pods that `open` has created."""
+        """Delete the helper pods that were created to mount PVCs for this token."""
         yield from self._run("unmount PVCs", join(self._call_mount("close", token)))
 
     def _call_mount(self, *words: str) -> list[str]:

@@ -97,7 +97,7 @@ class CreateClaim:
         client.create(self._build_claim(client, 1), dry_run=True)  # detects problems such as an exhausted quota
 
     def _find_unbound(self, client: Client) -> Object | None:
-        """Return the claim if it exists and waits for this volume. Raises UsageError if the name is taken."""
+        """Return the PVC if it exists and waits for this volume. Raises UsageError if the name is taken."""
         claim = find_claim(client, self.claim)
         if claim is None:
             return None

@@ -46,7 +46,7 @@ class NewVolume:
         return True
 
     def read_volume(self, client: Client, _say: object = None) -> Object:
-        """Return the PersistentVolume of the scratch claim."""
+        """Return the PersistentVolume of the scratch PVC."""
         scratch = client.get("persistentvolumeclaims", self.scratch, self.namespace)
         return client.get("persistentvolumes", scratch["spec"]["volumeName"])
 

@@ -33,6 +33,6 @@ def describe_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> dict[
 
 
 def with_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> list[ClaimResult]:
-    """Add the warnings from `describe_newer_rows` to the notes of the results."""
+    """Add a warning to the notes of each restored PVC whose namespace has a database with newer data."""
     notes = describe_newer_rows(results, copies)
     return [replace(result, notes=(*result.notes, *notes.get(result.claim, ()))) for result in results]

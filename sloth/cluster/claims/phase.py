@@ -380,7 +380,7 @@ def _is_labelled_database(wanted: Wanted, objects: Objects) -> bool:
 
 
 def _note_replicas(result: ClaimResult, wanted: Wanted, objects: Objects) -> ClaimResult:
-    """Announce that the restore reaches beyond the named PVC."""
+    """Add a note to the result if overwriting a database's PVC also replaces the database's replicas."""
     labels = objects.claims.get(wanted.claim, {}).get("metadata", {}).get("labels") or {}
     if not (result.is_database and wanted.overwrite and COPY_OF in labels):
         return result

@@ -1,4 +1,4 @@
-"""Has the lost copies of databases and object stores rebuilt from their other copies, at the end of `up` and `recover`."""
+"""Rebuilds the lost replicas of databases and object stores from the remaining replicas, at the end of `up` and `recover`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _REBUILD_SECONDS = 600.0
 
 @dataclass(frozen=True)
 class Damage:
-    """The volumes of one group whose data is gone, although another copy is left."""
+    """The volumes of one replicated group that have lost their data while another replica remains."""
 
     group: Group
     lost: Sequence[Volume]
@@ -34,7 +34,7 @@ class Damage:
 
     @property
     def survivor(self) -> str:
-        """The copy from which the others can be rebuilt only with the user's consent, or ""."""
+        """The last remaining replica, if rebuilding the others from it needs the user's consent, or else ""."""
         lost = [volume.claim for volume in self.lost if volume.claim != self.group.spool]
         return "" if self.is_stale else self.group.find_survivor(lost)
 
@@ -107,7 +107,10 @@ class _Rebuild:
 
 
 def find_damage(context: RunContext, *, with_stale: bool = False) -> list[Damage]:
-    """List the groups that sloth can repair. If the cluster cannot tell, warn and return none. Raises Interrupted."""
+    """List the replicated groups that have lost replicas and can be repaired. If the query fails, warn and return [].
+
+    Raises Interrupted.
+    """
     search = _FindDamage(with_stale)
     try:
         context.attempt([*connect_phases(context.tools), search], context.cluster(as_recorded=True))
@@ -119,12 +122,12 @@ def find_damage(context: RunContext, *, with_stale: bool = False) -> list[Damage
 
 
 def rebuild_copies(context: RunContext, damages: Sequence[Damage], begun: Collection[str] = ()) -> None:
-    """Repair these groups, including any promotion, and wait for them and for the groups in `begun`. Raises SlothError."""
+    """Rebuild the lost replicas, including any promotion, and wait for their groups and those in `begun`. Raises SlothError."""
     context.run([*connect_phases(context.tools), _Rebuild(damages, begun)], context.cluster(as_recorded=True))
 
 
 def settle_copies(context: RunContext, begun: Collection[str]) -> list[SlothError]:
-    """Make the repairs that need no consent. Errors are returned, so that the run can finish. Raises Interrupted."""
+    """Rebuild the lost replicas that need no consent. Errors are returned, so that the run can finish. Raises Interrupted."""
     damages = find_damage(context)
     errors: list[SlothError] = [
         KubernetesError("recover/needs-decision", str(damage), hint="sloth recover") for damage in damages if damage.survivor

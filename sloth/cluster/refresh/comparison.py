@@ -191,7 +191,7 @@ def compare_record(context: RunContext) -> Comparison:
 def ask_witnesses(
     context: RunContext, cluster: Cluster, names: Sequence[str], make_script: Callable[[], Script[Answer]]
 ) -> list[Answer]:
-    """Run a script on each witness and return the results. Raises SlothError if any witness fails."""
+    """Run a script on each witness (a known control-plane node) and return the results. Raises SlothError if any fails."""
     if not names:
         return []
     logins = tuple(context.login(cluster.node(name), cluster) for name in names)

@@ -1,4 +1,4 @@
-"""Gives a computer without the backup key the keys from the key file, so that it can restore."""
+"""Fetches the backup keys from the key file in the backup location, so that a computer without the keys can restore."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from sloth.state.backup_key_file import (
 
 
 def fetch_missing_keys(options: Options, loaded: Loaded, backup: str, *, allowed: bool) -> None:
-    """Add the stored keys to the state if it cannot open that backup, or with "" the newest backup. Raises SlothError.
+    """Add the stored keys to the state if the state cannot open `backup`, where "" means the newest backup. Raises SlothError.
 
     With `allowed`, a computer without keys also accepts a key file although sloth.lock pins no key.
     """
@@ -78,7 +78,7 @@ def _read_needed_key(place: Place, backup: str, backups: Sequence[str]) -> str:
 def _open(
     options: Options, loaded: Loaded, name: str, file: KeyFile, pins: Collection[str], *, is_first: bool, allowed: bool
 ) -> Sequence[Keys]:
-    """Return the keys in a genuine file. Raises KubernetesError."""
+    """Decrypt a key file and return its keys. Raises KubernetesError if the file cannot be opened or may be forged."""
     passphrase = find_passphrase(options)
     ring = open_with_passphrase(file, passphrase) if passphrase else ()
     is_accepted = is_first and not pins and (bool(ring) or allowed)  # only somebody who knows a passphrase can encrypt with it

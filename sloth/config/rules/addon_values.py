@@ -27,7 +27,10 @@ def check_address_pool(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_ca_bundle(context: RuleContext) -> Iterator[Finding]:
-    """Refuse a `caBundle` that is cut off, or has a key: it goes into a ClusterIssuer, which is no secret."""
+    """Refuse a `caBundle` that is truncated or contains a private key.
+
+    The bundle goes into a ClusterIssuer, which is not secret.
+    """
     for index, entry in enumerate(context.spec.addons):
         bundle = entry.values.get("caBundle") if entry.name == "cert-manager" and not entry.external else ""
         fault = _find_bundle_fault(bundle) if bundle else ""
@@ -54,7 +57,7 @@ def _find_bundle_fault(bundle: str) -> str:
 
 
 def check_source_ranges(context: RuleContext) -> Iterator[Finding]:
-    """Refuse source ranges for Traefik while the nodes' own ports admit everybody."""
+    """Refuse source ranges on Traefik's Service while Traefik's host ports accept traffic from anywhere."""
     for index, entry in enumerate(context.spec.addons):
         is_traefik = entry.name == "traefik" and entry.enabled and not entry.external
         if not is_traefik or all(patch.get("kind") != "Service" for patch in entry.patches):

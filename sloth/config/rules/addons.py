@@ -1,4 +1,4 @@
-"""Rules for addons: each once, for this Kubernetes version, and with all that they require."""
+"""Rules for `spec.addons`: each addon appears once, supports the Kubernetes version, and has its dependencies."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _NOT_IGNORABLE = re.compile(r"apiVersion|kind|stringData.*|metadata(\.(name|name
 
 
 def versions(context: RuleContext) -> Iterator[Finding]:
-    """There must be a release that is not known to fail on the cluster's Kubernetes version."""
+    """Check that each addon has a release that is not known to fail on the cluster's Kubernetes version."""
     kubernetes = context.spec.kubernetes.version
     for index, addon_spec in enumerate(context.spec.addons):
         each = addon_of(addon_spec)
@@ -51,7 +51,7 @@ def versions(context: RuleContext) -> Iterator[Finding]:
 
 
 def ui_image(context: RuleContext) -> Iterator[Finding]:
-    """No image of sloth is published."""
+    """Require the value `image` for the UI addon, because no image of sloth is published."""
     for index, addon_spec in enumerate(context.spec.addons):
         if addon_spec.name == UI and addon_spec.enabled and not addon_spec.external and not addon_spec.values.get("image"):
             yield context.find(
@@ -65,7 +65,7 @@ def ui_image(context: RuleContext) -> Iterator[Finding]:
 
 
 def capabilities(context: RuleContext) -> Iterator[Finding]:
-    """No addon twice, one addon for each capability, and none without those that it requires."""
+    """Check that no addon appears twice, that no two addons provide the same capability, and that requirements are met."""
     enabled = [(index, addon_of(addon_spec)) for index, addon_spec in enumerate(context.spec.addons) if addon_spec.enabled]
     for number, (index, each) in enumerate(enabled):
         before = [other for _, other in enabled[:number]]
@@ -89,7 +89,7 @@ def capabilities(context: RuleContext) -> Iterator[Finding]:
 
 
 def sources(context: RuleContext) -> Iterator[Finding]:
-    """Software that is not in the catalogue has one source, a version that does not move by itself, and its own name."""
+    """Check that each addon from outside the catalogue has one source, a pinned version and a name that the catalogue lacks."""
     for index, addon_spec in enumerate(context.spec.addons):
         if not addon_spec.external:
             continue
@@ -114,7 +114,7 @@ def sources(context: RuleContext) -> Iterator[Finding]:
 
 
 def unused_fields(context: RuleContext) -> Iterator[Finding]:
-    """Nothing in an entry is ignored."""
+    """Refuse the fields of an addon entry that would have no effect."""
     for index, addon_spec in enumerate(context.spec.addons):
         unused = {"ref": "delete `ref`, or name its repository in `git`"} if not addon_spec.git else {}
         if not (addon_spec.oci or addon_spec.chart.startswith(("oci://", "https://"))):
@@ -138,7 +138,7 @@ def unused_fields(context: RuleContext) -> Iterator[Finding]:
 
 
 def secret_paths(context: RuleContext) -> Iterator[Finding]:
-    """Paths in `secrets` are those of Helm's `--set`."""
+    """Check that the keys of `secrets` are valid paths for Helm's `--set`."""
     for index, addon_spec in enumerate(context.spec.addons):
         for path in addon_spec.secrets:
             if not _VALUE_PATH.fullmatch(path):
@@ -153,7 +153,7 @@ def secret_paths(context: RuleContext) -> Iterator[Finding]:
 
 
 def release_names(context: RuleContext) -> Iterator[Finding]:
-    """No two addons are the same Helm release."""
+    """Refuse two addons that would be the same Helm release."""
     seen: dict[str, str] = {}
     for index, addon_spec in enumerate(context.spec.addons):
         if not (addon_spec.external and addon_spec.enabled):
@@ -171,7 +171,7 @@ def release_names(context: RuleContext) -> Iterator[Finding]:
 
 
 def ignored_paths(context: RuleContext) -> Iterator[Finding]:
-    """Paths in `ignore` are those that plans show."""
+    """Check that the paths in `ignore` use the syntax that plans show, and name fields that can be ignored."""
     for index, addon_spec in enumerate(context.spec.addons):
         for number, rule in enumerate(addon_spec.ignore):
             for position, path in enumerate(rule.fields):
@@ -186,7 +186,10 @@ def ignored_paths(context: RuleContext) -> Iterator[Finding]:
 
 
 def pod_network(context: RuleContext) -> Iterator[Finding]:
-    """`spec.network.cni` alone selects the pod network; an entry in `spec.addons` only has its settings."""
+    """Check that the addons agree with `spec.network.cni`, which alone selects the pod network.
+
+    An entry in `spec.addons` only holds the pod network's settings.
+    """
     cni = context.spec.network.cni
     served = set(addon(cni).provides if in_catalogue(cni) else ())
     for index, addon_spec in enumerate(context.spec.addons):
@@ -208,7 +211,7 @@ def pod_network(context: RuleContext) -> Iterator[Finding]:
 
 
 def applications(context: RuleContext) -> Iterator[Finding]:
-    """Load the rules for templates only for a spec that uses one."""
+    """Run the rules for entries that use a template. The rules are imported only if the spec has such an entry."""
     if any(addon_spec.use for addon_spec in context.spec.addons):
         from sloth.config.rules.applications import check_applications, check_object_names
 

@@ -1,4 +1,4 @@
-"""Refuses quantities that Kubernetes accepts but nobody means: `memory: 512m` is half a byte, `storage: 100` a hundred bytes."""
+"""Refuses valid but unintended quantities: `memory: 512m` is half a byte, and `storage: 100` is a hundred bytes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _FRACTIONS = {"m": "thousandths", "u": "millionths", "n": "billionths"}
 
 
 def check_amounts(places: Places, below: Path = ()) -> Iterator[Finding]:
-    """Check each field below a path whose name says that it holds bytes or CPUs."""
+    """Report unintended quantities in the fields under the path `below` whose names imply bytes or CPUs."""
     for path, tree in places.trees.items():
         if GRACE_PERIODS in path:  # its keys are those of amounts, but its `1m` is a minute
             continue
@@ -29,7 +29,7 @@ def check_amounts(places: Places, below: Path = ()) -> Iterator[Finding]:
 
 
 def _explain(name: str, number: str, unit: str) -> tuple[str, str] | None:
-    """Return what the amount means and what to write instead, if it is a mistake."""
+    """Return the actual meaning of a mistaken quantity and a hint to correct it, or None if the quantity is plausible."""
     if name == "cpu" and unit and unit not in _FRACTIONS:
         return f"{number}{unit} CPUs", f"write {number}m for thousandths of a CPU, or {number} for whole ones"
     if _BYTES.fullmatch(name) and unit in _FRACTIONS:
@@ -40,7 +40,7 @@ def _explain(name: str, number: str, unit: str) -> tuple[str, str] | None:
 
 
 def node_amounts(context: RuleContext) -> Iterator[Finding]:
-    """Amounts of the kubelet's settings and of autoscaled nodes."""
+    """Check the quantities in the kubelet's settings and in the resources of autoscaled nodes."""
     yield from check_amounts(context.places, ("spec", "kubernetes", "kubelet"))
     for index, pool in enumerate(context.spec.pools):
         if pool.kubelet:

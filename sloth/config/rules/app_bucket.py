@@ -1,4 +1,4 @@
-"""Finds what keeps the value `bucket` of an application from working."""
+"""Validates the value `bucket` of an application."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _COPIES = 3
 
 
 def check_bucket(entry: AddonSpec, spec: ClusterSpec, used: Sequence[str], installed: Collection[str]) -> Iterator[Problem]:
-    """`used` has the KEY of each `{bucket: KEY}` among the entry's variables. `installed` names the enabled addons."""
+    """Yield the problems of an application's `bucket`.
+
+    `used` has the KEY of each `{bucket: KEY}` among the entry's variables, and `installed` names the enabled addons.
+    """
     bucket = describe_bucket(entry)
     if not bucket:
         if used:

@@ -1,4 +1,4 @@
-"""Finds values of one application that fit their schema, and that Kubernetes would refuse or could not run."""
+"""Finds application values that pass the schema, but that Kubernetes would refuse or could not run."""
 
 from __future__ import annotations
 
@@ -68,7 +68,10 @@ def _check_jobs(entry: AddonSpec) -> Iterator[Problem]:
 
 
 def _explain_schedule(schedule: str) -> str:
-    """Check each field by itself, since Kubernetes allows steps and combinations that a timer of systemd cannot have."""
+    """Return the error in a cron schedule, or "".
+
+    Each field is checked separately, because Kubernetes allows steps and combinations that a systemd timer cannot express.
+    """
     fields = re.sub(r"/[1-9][0-9]*", "/1", schedule).replace("?", "*").split()
     for at, field in enumerate(fields if len(fields) > 1 else ()):
         try:

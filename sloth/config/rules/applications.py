@@ -45,7 +45,7 @@ _MAX_CLUSTER_NAME = 50
 
 
 class _Others:
-    """What an entry is checked against: the entries above it, and the addons that serve all sites."""
+    """The context for checking an entry: the entries above it in the spec, and the addons that serve all sites."""
 
     def __init__(self, spec: ClusterSpec) -> None:
         version, completed = spec.kubernetes.version, with_site_addons(spec)
@@ -160,7 +160,7 @@ def _name_objects(entry: AddonSpec) -> set[str]:
 
 
 def _list_variables(entry: AddonSpec) -> Iterator[tuple[tuple[str, ...], str, object]]:
-    """Yield the path of each `env`, with each name and value in it."""
+    """Yield each environment variable of an entry and its workers, as the path of the `env` map, the name and the value."""
     yield from ((("env",), name, value) for name, value in entry.values.get("env", {}).items())
     for worker, settings in list_workers(entry.values).items():
         yield from ((("workers", worker, "env"), name, value) for name, value in settings.get("env", {}).items())

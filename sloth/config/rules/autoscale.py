@@ -17,7 +17,7 @@ _ADDONS: Path = ("spec", "addons")
 
 
 def autoscaling(context: RuleContext) -> Iterator[Finding]:
-    """Only workers that sloth creates are scaled, and the autoscaler must be able to work without the user's machine."""
+    """Check that only workers that sloth creates are autoscaled, and that the autoscaler works without the user's machine."""
     spec = context.spec
     for index, pool in enumerate(spec.pools):
         here = context.pool_path(index)

@@ -47,7 +47,7 @@ def check_location(context: RuleContext) -> Iterator[Finding]:
 
 
 def keys(context: RuleContext) -> Iterator[Finding]:
-    """Both parts of a key or none, and only if the location uses it."""
+    """Check that each access key comes with its secret key, and that keys are set only for an S3 backup location."""
     backup = context.spec.backup
     yield from _check_key(context, "accessKey", "secretKey", (bool(backup.access_key), bool(backup.secret_key)))
     yield from _check_key(context, "nodeAccessKey", "nodeSecretKey", (bool(backup.node_access_key), bool(backup.node_secret_key)))

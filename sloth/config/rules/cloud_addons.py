@@ -87,7 +87,7 @@ def _names(addon_spec: AddonSpec, spec: ClusterSpec, pools: list[PoolSpec]) -> I
 
 
 def check_proxy_protocol(context: RuleContext) -> Iterator[Finding]:
-    """Refuse the PROXY protocol where no balancer would speak it, or kube-proxy would hide the balancer's address."""
+    """Refuse the PROXY protocol if no load balancer would send it, or if kube-proxy would hide the load balancer's address."""
     rule = "the ingress controller accepts clients' addresses only from the cloud's load balancer"
     for index, addon_spec in enumerate(context.spec.addons):
         values = addon_spec.values

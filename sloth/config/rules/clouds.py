@@ -41,7 +41,7 @@ def access(context: RuleContext) -> Iterator[Finding]:
 
 
 def open_ports(context: RuleContext) -> Iterator[Finding]:
-    """Each port has one rule: clouds refuse a second one, or it would widen the first in silence."""
+    """Refuse a port that is opened twice. Clouds either refuse a second firewall rule or silently widen the first rule."""
     taken = {("tcp", 22): "access.ssh", ("tcp", 6443): "access.api", ("udp", context.spec.mesh.port): "mesh.port"}
     for index, each in enumerate(context.spec.access.ports):
         own = f"access.ports[{index}]"
@@ -57,7 +57,7 @@ def open_ports(context: RuleContext) -> Iterator[Finding]:
 
 
 def _fault(word: str) -> str:
-    """The suggested value; "" if it is valid."""
+    """Return a hint that suggests a valid CIDR for `word`, or "" if `word` is valid."""
     try:
         network = ip_network(word, strict=False)
     except ValueError:
@@ -128,13 +128,13 @@ def _takes_bastion(provider: str) -> bool:
 
 
 def _may_be_inside(source: str, network: str) -> bool:
-    """Whether a CIDR has addresses from which a private machine in this network can be reached."""
+    """Return whether the CIDR `source` overlaps a private range or `network`, and so may reach a private machine."""
     inside = [cidr for cidr in (*map(str, PRIVATE_NETWORKS), network) if not _fault(cidr)]
     return not _fault(source) and any(ip_network(source).overlaps(ip_network(cidr)) for cidr in inside)
 
 
 def balancer(context: RuleContext) -> Iterator[Finding]:
-    """A provider's load balancer reaches only its own machines."""
+    """Check that all control-plane nodes are at one provider with load balancers, which reach only that provider's machines."""
     if context.spec.kubernetes.load_balancer != "provider":
         return
     pools = [(index, pool) for index, pool in enumerate(context.spec.pools) if pool.role == "control-plane"]
@@ -158,7 +158,10 @@ def balancer(context: RuleContext) -> Iterator[Finding]:
 
 
 def closed(context: RuleContext) -> Iterator[Finding]:
-    """A closed API cannot have a load balancer: without a list of networks, some are open to everybody."""
+    """Refuse an API load balancer if `spec.access.api` is empty.
+
+    Without a list of networks, some load balancers are open to everybody.
+    """
     if context.spec.access.api or context.spec.kubernetes.load_balancer != "provider":
         return
     yield context.find(
@@ -219,7 +222,7 @@ def _publishes(provider: str) -> bool:
 
 
 def _is_public(pool: PoolSpec, balancer: str) -> bool:
-    """Whether the machines can be public, unlike local containers."""
+    """Return whether the pool's machines can be reached at a public address. Local containers cannot."""
     return pool.provider != DEFAULT_PROVIDER and (balancer == "provider" or pool.options.get("public") is not False)
 
 

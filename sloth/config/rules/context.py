@@ -1,4 +1,4 @@
-"""The input of rules, and how they report."""
+"""Defines the context that each validation rule receives, and through which the rule reports findings."""
 
 from __future__ import annotations
 
@@ -33,14 +33,17 @@ class RuleContext:
         depends: tuple[Path, ...] = (),
         key: bool = False,
     ) -> Finding:
-        """Report a problem at `path` (at its key, with `key`). It is dropped if a path in `depends` is itself invalid."""
+        """Build a finding at `path`, or at its key if `key` is true.
+
+        The finding is dropped if a path in `depends` is itself invalid.
+        """
         mark = self.places.of_key(path) if key else self.places.of(path)
         detail = f"value: {format_value(value)}\nrule: {rule}" if value != "" else f"rule: {rule}"
         problem = ConfigError(code, summary, where=str(mark), detail=detail, hint=hint)
         return Finding(path=path, problem=problem, mark=mark, depends=depends)
 
     def pool_path(self, index: int, *more: str | int) -> Path:
-        """Path of pool `index`, or of something in it."""
+        """Return the path of the pool at `index`, or of a field in that pool."""
         return ("spec", "pools", index, *more)
 
     def sizes(self) -> tuple[Path, ...]:

@@ -1,4 +1,4 @@
-"""Rules for DNS providers of octoDNS. They import none: validating a spec runs no code that it names."""
+"""Rules for octoDNS providers. No provider is imported, because validating a spec must not run code that the spec names."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _VALUES = {
 
 
 def provider_class(context: RuleContext) -> Iterator[Finding]:
-    """A class must be named like a provider of octoDNS, and external-dns does not know it."""
+    """Check that a provider class is named like an octoDNS provider, and that external-dns does not rely on the class.
+
+    The addon cannot use a provider that is given by its class.
+    """
     provider = context.spec.network.dns.provider
     if not provider.startswith(BY_CLASS):
         return
@@ -67,7 +70,10 @@ def option_names(context: RuleContext) -> Iterator[Finding]:
 
 
 def option_secrets(context: RuleContext) -> Iterator[Finding]:
-    """Credentials are references. Of the providers with a short name, nothing else is: the addon gets the rest as text."""
+    """Require secret references for credentials.
+
+    For providers with a short name, refuse references in all other options, because the addon receives those options as text.
+    """
     dns = context.spec.network.dns
     for name, value in dns.options.items():
         secret, path = is_secret_name(name, certain=True), (*_OPTIONS, name)
@@ -82,7 +88,10 @@ def option_secrets(context: RuleContext) -> Iterator[Finding]:
 
 
 def option_values(context: RuleContext) -> Iterator[Finding]:
-    """The providers build their addresses of these without a check, and would report a server that does not answer."""
+    """Check the options `host`, `port` and `scheme`.
+
+    The providers build URLs from these options without validation, and would only report an unreachable server.
+    """
     dns = context.spec.network.dns
     for name, (pattern, rule) in _VALUES.items():
         value = dns.options.get(name)

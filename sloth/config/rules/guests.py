@@ -37,7 +37,7 @@ def links(context: RuleContext) -> Iterator[Finding]:
 
 
 def _alias_problem(link: LinkSpec) -> tuple[str, str] | None:
-    """Summary and hint."""
+    """Return the summary and hint for an invalid `services` or `servicesAs` of a link, or None if both are valid."""
     if not link.services_as:
         return ("`services` needs `servicesAs`", "remove `services`: this link reaches all of them") if link.services else None
     if not link.services:
@@ -50,7 +50,7 @@ def _alias_problem(link: LinkSpec) -> tuple[str, str] | None:
 
 
 def clients(context: RuleContext) -> Iterator[Finding]:
-    """Clients need room in the mesh, and names and addresses of their own."""
+    """Check that the mesh has room for clients, and that each client has a unique name, key and address."""
     mesh = context.spec.mesh
     room = IPv4Network(mesh.cidr, strict=False).num_addresses - (1 << 32 - PREFIX)
     if mesh.clients and sum(pool.most for pool in context.spec.pools) >= room:

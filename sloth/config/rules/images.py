@@ -1,4 +1,4 @@
-"""Rule for the images of cloud machines: a name that shows an unsupported system is refused before anything is billed."""
+"""Refuses a cloud image whose name indicates an unsupported operating system, before anything is billed."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _CODE_NAMES = {
 
 
 def names_unsupported_system(image: str) -> bool:
-    """Tell whether an image's name shows that no node can run on it. An id shows nothing."""
+    """Return whether the image's name indicates an operating system that nodes cannot run. An opaque ID gives False."""
     name = re.sub(r"[^a-z0-9]+", "-", image.rpartition("/")[2].lower())
     for system, oldest in OLDEST_SYSTEMS.items():
         if system in name:

@@ -38,7 +38,7 @@ def replacement(context: RuleContext) -> Iterator[Finding]:
 
 
 def networks(context: RuleContext) -> Iterator[Finding]:
-    """NodePorts listen in networks, and not on loopback."""
+    """Check that each entry of `nodePortAddresses` is a network, and is not a loopback network."""
     for index, text in enumerate(context.spec.network.kube_proxy.node_port_addresses):
         path = (*_PATH, "nodePortAddresses", index)
         network = IPv4Network(text, strict=False)
@@ -53,7 +53,7 @@ def networks(context: RuleContext) -> Iterator[Finding]:
 
 
 def dns_cache(context: RuleContext) -> Iterator[Finding]:
-    """The cache needs queries to reach it, and CoreDNS to answer them."""
+    """Check that the DNS cache addon has the distribution's CoreDNS, and kube-proxy or Cilium to deliver the queries."""
     spec = context.spec
     if any(name.endswith("coredns") for name in written_names(spec)):
         needed = "the distribution's CoreDNS"

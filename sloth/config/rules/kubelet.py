@@ -62,7 +62,10 @@ def _reserved(context: RuleContext, path: Path, own: tuple[str, ...]) -> Finding
 
 
 def _unreadable(context: RuleContext, path: Path, given: Mapping[str, Any]) -> Iterator[Finding]:
-    """Misspelt fields and wrong types, by the Go types of that Kubernetes version (`make kubelet`), and invalid values."""
+    """Report misspelt fields, wrong types and invalid values.
+
+    Fields and types come from the Go types of the spec's Kubernetes version (`make kubelet`).
+    """
     from sloth.config.validator import faults
 
     if not given:

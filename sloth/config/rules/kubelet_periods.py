@@ -1,4 +1,4 @@
-"""Rules for the kubelet's periods that its schema takes for any text. The kubelet exits on each of these mistakes.
+"""Rules for kubelet durations, for which the schema accepts any text. The kubelet exits on each of these mistakes.
 
 Source: k8s.io/kubernetes, pkg/kubelet/eviction/helpers.go (ParseThresholdConfig), and Go's time.ParseDuration.
 """
@@ -23,7 +23,10 @@ _Settings = dict[str, tuple[Any, Path]]  # key -> its value, and where the spec 
 
 
 def periods(context: RuleContext) -> Iterator[Finding]:
-    """Judge what each pool's kubelets get: a threshold may be the cluster's, and its period the pool's."""
+    """Check the durations in each pool's merged kubelet settings.
+
+    The cluster may set a threshold while the pool sets its grace period.
+    """
     for index, pool in enumerate(context.spec.pools):
         layers = ((_CLUSTER, context.spec.kubernetes.kubelet), (context.pool_path(index, "kubelet"), pool.kubelet))
         grace_periods = _merge_field(layers, GRACE_PERIODS)

@@ -1,4 +1,4 @@
-"""Values with the right type that prevent a kubelet from starting.
+"""A schema that refuses kubelet values that have the right type but would prevent the kubelet from starting.
 
 Sources: k8s.io/kubernetes, pkg/kubelet/apis/config/validation/validation.go; eviction/helpers.go and eviction/api/types.go;
 cm/cpumanager, cm/memorymanager; cmd/kubelet/app/server.go, parseResourceList; apimachinery, pkg/api/resource/quantity.go.

@@ -1,4 +1,4 @@
-"""Rules of Kubernetes, and for settings managed by sloth."""
+"""Rules for the Kubernetes version, labels, taints and the artifact mirror."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def version(context: RuleContext) -> Iterator[Finding]:
 
 
 def _meant(asked: str, known: Sequence[str], minors: Sequence[str]) -> str:
-    """The most similar version, minor or exact like the given one."""
+    """Return the known version that is most similar to `asked`: a minor version if `asked` is minor, otherwise an exact one."""
     number = ".".join(asked.split(".")[:2])
     near = nearest(number, minors) or minors[0]
     if asked == number:

@@ -18,7 +18,7 @@ _SHORTEST, _LONGEST = 1800, 86400  # seconds; several rounds must fall into a wi
 
 
 def check_window(context: RuleContext) -> Iterator[Finding]:
-    """The window must open, and stay open long enough for a round to meet it."""
+    """Check that the window has a valid schedule, and lasts long enough for a maintenance run to start within the window."""
     maintenance = context.spec.maintenance
     if maintenance is None:
         return
@@ -56,7 +56,7 @@ def check_prune(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_prune_login(context: RuleContext) -> Iterator[Finding]:
-    """Nodes get only the login that the spec refers to."""
+    """Check that nodes can log in to the backup location to prune it. Nodes get only the credentials that the spec refers to."""
     backup = context.spec.backup
     has_login = not backup.to or backup.to.startswith("file://") or (backup.to.startswith("s3://") and backup.access_key)
     if context.spec.prunes_in_rounds and not has_login:
@@ -68,7 +68,7 @@ def check_prune_login(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_image(context: RuleContext) -> Iterator[Finding]:
-    """Refuse a known too old Python before machines are paid for."""
+    """Refuse a control-plane image whose Python is known to be too old for sloth, before machines are paid for."""
     spec = context.spec
     for index, pool in enumerate(spec.pools):
         image = pool.options.get("image") or spec.providers.get(pool.provider, {}).get("image")
@@ -78,7 +78,7 @@ def check_image(context: RuleContext) -> Iterator[Finding]:
 
 
 def list_idle_fields(spec: ClusterSpec) -> Iterator[str]:
-    """Warn of valid fields on which nothing acts by itself."""
+    """Yield a warning for each valid field that has no automatic effect in this cluster."""
     service, maintenance = registry.managed(spec.kubernetes.distribution), spec.maintenance
     if spec.self_heal and not spec.has_rounds:
         yield "spec.selfHeal needs maintenance runs: add spec.maintenance or spec.notify, or run `sloth maintain` regularly"

@@ -61,7 +61,7 @@ _OWN_TASKS = {
 
 
 def managed(context: RuleContext) -> Iterator[Finding]:
-    """All that no managed service can do."""
+    """Report every setting and addon in the spec that the managed service does not support."""
     spec = context.spec
     service = registry.managed(spec.kubernetes.distribution)
     assert service  # noqa: S101  these rules are chosen by it
@@ -92,7 +92,10 @@ def _of_cluster(context: RuleContext, service: Managed) -> Iterator[Problem]:
 
 
 def _of_autoscaler(context: RuleContext, service: Managed) -> Iterator[Problem]:
-    """Where an addon scales the pools, each needs the other. One that is switched off leaves the pools as they are."""
+    """Check that autoscaled pools and the service's autoscaler addon appear together, if the service uses such an addon.
+
+    A disabled addon leaves the pools unchanged.
+    """
     name = service.autoscaler
     scaled = [index for index, pool in enumerate(context.spec.pools) if pool.autoscale]
     addon = next((addon for addon in context.spec.addons if addon.name == name), None)
@@ -120,7 +123,7 @@ def _of_pool(pool: PoolSpec, service: Managed) -> Iterator[tuple[str, str, str]]
 
 
 def why_not(addon: AddonSpec, service: Managed | None = None) -> str:
-    """Why an addon does not fit a managed cluster; "" if it does."""
+    """Return the reason why an addon cannot run on a managed cluster, or "" if the addon can run."""
     declared = addon_of(addon)
     if service and "snapshots" in declared.provides:
         return "" if service.has_snapshots else "it has no snapshot controller"
@@ -132,7 +135,7 @@ def why_not(addon: AddonSpec, service: Managed | None = None) -> str:
 
 
 def _unusable_fields(context: RuleContext, service: Managed) -> Iterator[Problem]:
-    """Where the spec differs from the same spec with only the usable fields."""
+    """Yield a problem for each field in which the spec differs from a copy that has only the supported fields."""
     given = copy.deepcopy(dict(context.effective["spec"]))
     kept = {**_KEPT, "kubernetes": (*_KEPT["kubernetes"], *service.options_schema().get("properties", {}))}
     usable = {key: value if kept[key] is True else _only(value, kept[key]) for key, value in given.items() if key in kept}

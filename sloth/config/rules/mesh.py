@@ -12,7 +12,7 @@ from sloth.model.spec import ClusterSpec
 
 
 def relays(context: RuleContext) -> Iterator[Finding]:
-    """Each relay is a pool or a node."""
+    """Check that each relay names a pool or a node."""
     pools = context.spec.pools
     known = {pool.name for pool in pools} | {f"{pool.name}-{host.name}" for pool in pools for host in pool.hosts}
     numbered = {pool.name for pool in pools if not pool.hosts}
@@ -31,7 +31,7 @@ def relays(context: RuleContext) -> Iterator[Finding]:
 
 
 def endpoints(context: RuleContext) -> Iterator[Finding]:
-    """What the schema's pattern cannot see: the port's range, and addresses that only look like one."""
+    """Check the hosts' endpoints for errors that the schema's pattern misses: ports out of range and invalid IP addresses."""
     for index, pool in enumerate(context.spec.pools):
         for place, host in enumerate(pool.hosts):
             for number, endpoint in enumerate(host.endpoints):
@@ -58,7 +58,10 @@ def _is_endpoint(text: str) -> bool:
 
 
 def private_addresses(context: RuleContext) -> Iterator[Finding]:
-    """Each is an address that a host can have, outside the cluster's own networks. Hosts at two sites may have the same."""
+    """Check that each `privateAddress` is a valid host address outside the cluster's own networks.
+
+    Hosts at two sites may have the same address.
+    """
     for index, pool in enumerate(context.spec.pools):
         for place, host in enumerate(pool.hosts):
             fault = _find_address_fault(host.private_address, context.spec) if host.private_address else None
@@ -96,7 +99,7 @@ def _find_address_fault(text: str, spec: ClusterSpec) -> tuple[str, str] | None:
 
 
 def missing_addresses(context: RuleContext) -> Iterator[Finding]:
-    """A host without an address joins by an invitation, which only workers of a WireGuard mesh can get."""
+    """Require an `address` for each host that cannot join by invitation. Only workers of a WireGuard mesh can be invited."""
     has_tailnet = context.spec.mesh.kind == "tailscale"
     for index, pool in enumerate(context.spec.pools):
         for place, host in enumerate(pool.hosts):

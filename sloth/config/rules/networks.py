@@ -101,7 +101,7 @@ def _free(taken: list[IPv4Network]) -> str:
 
 
 def capacity(context: RuleContext) -> Iterator[Finding]:
-    """Every node needs a mesh address and a pod network."""
+    """Check that the networks have room for a mesh address and a pod network for every node."""
     nodes = sum(pool.most for pool in context.spec.pools)
     mesh = IPv4Network(context.spec.mesh.cidr, strict=False)
     pods = IPv4Network(context.spec.network.pods, strict=False)
@@ -121,7 +121,7 @@ def capacity(context: RuleContext) -> Iterator[Finding]:
 
 
 def _needed(path: Path, nodes: int) -> int:
-    """Longest prefix with room for that many nodes."""
+    """Return the longest prefix length that has room for `nodes` nodes."""
     return 32 - (nodes + 1).bit_length() if path == MESH else POD_PREFIX - (nodes - 1).bit_length()
 
 

@@ -12,7 +12,7 @@ _PATH = ("spec", "access", "oidc")
 
 
 def own_flags(context: RuleContext) -> Iterator[Finding]:
-    """These flags replace the file that sloth writes, so the field would have no effect."""
+    """Refuse API server flags that replace sloth's authentication file, because `spec.access.oidc` would have no effect."""
     for flag in context.spec.kubernetes.args.get("apiServer", {}) if context.spec.access.oidc else ():
         if flag.startswith(OWN_AUTHENTICATION_FLAGS):
             yield context.find(
@@ -26,7 +26,7 @@ def own_flags(context: RuleContext) -> Iterator[Finding]:
 
 
 def issuer(context: RuleContext) -> Iterator[Finding]:
-    """It must not be that of service accounts."""
+    """Refuse an OIDC issuer that is also the issuer of service accounts."""
     oidc, spec = context.spec.access.oidc, context.spec
     own = spec.kubernetes.args.get("apiServer", {}).get("service-account-issuer")
     if oidc and oidc.issuer in (own, f"https://kubernetes.default.svc.{spec.network.dns_domain}"):

@@ -1,4 +1,4 @@
-"""Rules of the plugins in use."""
+"""Runs the spec checks of the providers and the distribution that the spec uses."""
 
 from __future__ import annotations
 
@@ -40,6 +40,6 @@ def _numbered(context: RuleContext, path: Path) -> Path:
 
 
 def new_findings(found: list[Finding], said: list[Finding]) -> list[Finding]:
-    """Findings of plugins, except for keys that were refused already."""
+    """Return the plugins' findings in `found`, except findings about keys that `said` already reports."""
     refused = {(finding.path[:3], finding.path[-1:]) for finding in said}
     return [finding for finding in found if (finding.path[:3], finding.path[-1:]) not in refused]

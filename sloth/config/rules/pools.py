@@ -48,7 +48,7 @@ def control_plane_size(context: RuleContext) -> Iterator[Finding]:
 
 
 def existing_hosts(context: RuleContext) -> Iterator[Finding]:
-    """`hosts` and the provider for existing hosts belong together, and `count` must match."""
+    """Check that a pool has `hosts` exactly if its provider is `ssh`, and that `count` matches the number of hosts."""
     for index, pool in enumerate(context.spec.pools):
         path = context.pool_path(index)
         around = ((*path, "provider"), (*path, "hosts"))
@@ -84,7 +84,7 @@ def existing_hosts(context: RuleContext) -> Iterator[Finding]:
 
 
 def schedulable(context: RuleContext) -> Iterator[Finding]:
-    """Workers take pods whatever `schedulable` says."""
+    """Refuse `schedulable` on a worker pool, because workers accept pods regardless of this field."""
     for index, pool in enumerate(context.effective.get("spec", {}).get("pools", ())):
         if "schedulable" in pool and pool["role"] == "worker":
             yield context.find(

@@ -34,7 +34,7 @@ def literals(tree: Tree) -> Iterator[Finding]:
 
 
 def masked_values(document: Any, places: Places) -> Iterator[Finding]:
-    """Find what sloth shows in place of a secret: applied, it would replace a password."""
+    """Find the masks that sloth prints instead of secrets. If the spec were applied, a mask would replace a password."""
     masks = {path: MASK for path, secret in find_secrets(document, certain=True) if secret == MASK}
     for path, node in places.trees.items():
         if isinstance(node.value, str) and (found := NUMBERED_MASK.search(node.value)):
@@ -59,7 +59,7 @@ def _list_logins(path: Path, text: str) -> list[str]:
 
 
 def _is_reference(path: Path) -> bool:
-    """Whether it is a reference like `{env: NAME}`."""
+    """Return whether `path` lies inside a secret reference such as `{env: NAME}`."""
     return any(part in _REFERENCE for part in path[-2:])
 
 

@@ -18,7 +18,7 @@ _OWN_RANGE = IPv4Network("100.64.0.0/10")
 
 
 def tailscale(context: RuleContext) -> Iterator[Finding]:
-    """Refuse what does not work on Tailscale, and its fields with another kind."""
+    """Refuse settings that do not work with Tailscale, and refuse `spec.mesh.tailscale` for another kind of mesh."""
     spec, rule = context.spec, "see docs/reference/tailscale.md"
     if spec.mesh.kind == "tailscale":
         depends = (("spec", "addons"), ("spec", "pools"), (*_MESH, "tailscale"))
@@ -30,7 +30,7 @@ def tailscale(context: RuleContext) -> Iterator[Finding]:
 
 
 def _problems(spec: ClusterSpec) -> Iterator[tuple[Path, str, str]]:
-    """Place, summary and hint of each."""
+    """Yield the path, summary and hint of each setting that does not work with Tailscale."""
     for path, text in ((MESH, spec.mesh.cidr), (PODS, spec.network.pods), (SERVICES, spec.network.services)):
         if IPv4Network(text, strict=False).overlaps(_OWN_RANGE):
             yield path, f"{text} lies in {_OWN_RANGE}, which Tailscale uses", "use a network in 10.0.0.0/8"

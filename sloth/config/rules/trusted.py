@@ -14,7 +14,7 @@ _DELETE = "delete `trusted`"
 
 
 def check_trusted_networks(context: RuleContext) -> Iterator[Finding]:
-    """Each is a network of two or more existing hosts."""
+    """Check that each trusted network is a valid network that two or more existing hosts use."""
     spec = context.spec
     for index, network in enumerate(spec.mesh.trusted):
         fault = _find_cluster_fault(spec) or _find_network_fault(network, spec)

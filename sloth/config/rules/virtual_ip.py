@@ -1,4 +1,4 @@
-"""Rules for the API's virtual IP. What only the hosts know is checked in `sloth.phases.virtual_ip_check`."""
+"""Rules for the API's virtual IP. Checks that need facts from the hosts are in `sloth.phases.virtual_ip_check`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What uploads, edits and undos have in common: each compares with the cluster, and gives a draft that can be carried out."""
+"""Defines the types that uploads, edits and undos share. Each is compared with the cluster to produce a draft to apply."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _HINTS = {
 
 @dataclass(frozen=True)
 class Step:
-    """What becomes of one object. `live` is the object now, `result` what the dry run made of it."""
+    """The planned action for one object. `live` is the current object, and `result` is the object after the dry run."""
 
     action: Action
     entry: Entry
@@ -46,12 +46,15 @@ class Step:
 
     @property
     def label(self) -> str:
-        """`Deployment shop/web`."""
+        """The object's kind, namespace and name, such as `Deployment shop/web`."""
         return f"{self.entry.kind} {'/'.join(filter(None, (self.entry.namespace, self.entry.name)))}"
 
     @property
     def mark(self) -> str:
-        """Differs if the step does something else, or to another object. Values of Secrets count, so it is shown to nobody."""
+        """A key that differs if the step's action, changes or object differ.
+
+        It depends on Secret values, so it is never shown.
+        """
         values = fingerprint(strip(self.live), strip(self.result)) if self.live and self.result else ""
         shown = [(each.path, each.before, each.after, each.changed_since) for each in self.fields]
         lost = sorted(loss.text for loss in self.losses)
@@ -59,13 +62,13 @@ class Step:
 
 
 async def examine(client: AsyncClient, step: Step) -> Step:
-    """Return the step with its losses. Raises ConnectError."""
+    """Return the step with the data losses that the step would cause. Raises ConnectError."""
     (examined,) = await examine_all(client, [step])
     return examined
 
 
 async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
-    """Return steps that are carried out together, each with its losses. Raises ConnectError."""
+    """Return the steps, which are applied together, each with the data losses that it would cause. Raises ConnectError."""
     writes = {
         index: Write("delete" if step.action == "delete" else "change", step.live, step.result, is_forced=step.is_forced)
         for index, step in enumerate(steps)
@@ -81,7 +84,10 @@ async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
 
 
 async def can_rehearse_deletion(client: AsyncClient, live: Object) -> bool:
-    """Tell whether a dry run is safe. An aggregated API server may ignore `dryRun` and delete, unless RBAC refuses first."""
+    """Return whether a dry-run deletion of `live` is safe.
+
+    An aggregated API server may ignore `dryRun` and delete the object, unless RBAC refuses first.
+    """
     entry = entry_of(live, live)
     return not is_custom(live) or not await client.may("delete", entry.resource, entry.namespace, name=entry.name)
 
@@ -91,7 +97,9 @@ Outcome = tuple[Object | None, Object]  # an object before (None if it was creat
 
 @dataclass(frozen=True)
 class Draft:
-    """`force_reason`: why it is carried out only if the caller insists.
+    """The steps of a change, and the function that applies them. `force_reason` explains why the caller must force the change.
+
+    `carry_out` appends each changed object to its list argument, even if it fails halfway.
 
     `carry_out` adds to its list what it has changed, also if it fails half-way.
     """
@@ -102,21 +110,21 @@ class Draft:
 
 
 class Source(Protocol):
-    """What a caller sent. It is kept until its plan is applied, and compared again then."""
+    """A change that a caller submitted. The change is kept until its plan is applied, and is then compared again."""
 
     @property
     def verb(self) -> Literal["apply", "edit", "undo", "rollback"]: ...
 
     @property
     def content(self) -> Sequence[bytes]:
-        """All that tells it from others."""
+        """The data that distinguishes this change from other changes."""
 
     async def compare(self, client: AsyncClient) -> Draft:
-        """Change nothing. Raises SlothError."""
+        """Compare the change with the cluster and return a draft, without changing anything. Raises SlothError."""
 
 
 def reword(error: SlothError) -> SlothError:
-    """Change a refusal of the engine for a browser: its hints name flags and files of the command line."""
+    """Rewrite an error of the apply code for a browser, because the original hints name command-line flags and files."""
     mistyped = error.code == "kube/invalid" or "failed to create typed patch object" in error.detail
     if isinstance(error, ApiError) and error.status >= 500 and mistyped:  # how server-side apply answers a wrong field
         error.status, error.code = 422, "kube/invalid"

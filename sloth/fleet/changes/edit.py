@@ -1,4 +1,4 @@
-"""An edit as `kubectl edit` makes it: a patch of just what the user changed, whoever set those fields."""
+"""Edits an object like `kubectl edit`: with a patch of only the fields that the user changed, whoever owns those fields."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _ATTEMPTS = 5  # a controller may write the status between a read and the patch
 
 @dataclass(frozen=True)
 class Edit:
-    """An object's text as the user got it, and as they left it."""
+    """An edit of one object, with the object's text before and after the user's changes."""
 
     resource: Resource
     name: str
@@ -70,7 +70,7 @@ async def carry_out_patch(step: Step, client: AsyncClient, done: list[Outcome]) 
 
 
 async def try_merge(client: AsyncClient, base: Object, wanted: Object, live: Object) -> Step:
-    """The step that does to the live object what leads from `base` to `wanted`, tried by a dry run. Raises ApiError."""
+    """Return the step that applies the changes from `base` to `wanted` to `live`, checked by a dry run. Raises ApiError."""
     entry = entry_of(live, live)
     merged, clashes = await asyncio.to_thread(merge, strip(base), strip(wanted), strip(live))
     patch = difference(strip(live), merged)
@@ -82,7 +82,7 @@ async def try_merge(client: AsyncClient, base: Object, wanted: Object, live: Obj
 
 
 async def send_patch(client: AsyncClient, step: Step) -> Object:
-    """Only while the object is what was compared, except for its status. Raises ApiError, KubernetesError."""
+    """Patch the object, provided that only its status has changed since the comparison. Raises ApiError or KubernetesError."""
     entry, live = step.entry, step.live
     assert live and step.live and step.patch  # noqa: S101  a step that changes an object has them
     for _ in range(_ATTEMPTS):

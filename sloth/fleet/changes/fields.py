@@ -26,7 +26,7 @@ class FieldChange:
 
 
 def compare(before: Object, after: Object, *, live: Object, manager: str, clashes: Sequence[str] = ()) -> list[FieldChange]:
-    """The fields that differ. `live` tells their owners; `manager` is left out of those."""
+    """List the fields that differ between `before` and `after`, with their owners in `live`, other than `manager`."""
     old, new = strip(before), strip(after)
     differing = [*((each.path, each.before, each.after) for each in difference(old, new)), *_list_reordered(old, new, "")]
     leaves, owners = _index_owners(live, manager) if differing else ({}, {})
@@ -43,7 +43,7 @@ def compare(before: Object, after: Object, *, live: Object, manager: str, clashe
 
 
 def _index_owners(live: Object, manager: str) -> tuple[dict[str, set[str]], dict[str, set[str]]]:
-    """By path: the other managers that own just this field, and those that own it or something below it."""
+    """Return two maps from a path to other managers: the owners of exactly that field, and of that field or any field below."""
     leaves: dict[str, set[str]] = {}
     owners: dict[str, set[str]] = {}
     for entry in live["metadata"].get("managedFields") or ():
@@ -56,7 +56,7 @@ def _index_owners(live: Object, manager: str) -> tuple[dict[str, set[str]], dict
 
 
 def _list_prefixes(path: str) -> list[str]:
-    """`a.b[c]` gives `a`, `a.b` and itself."""
+    """Return every prefix of a field path. For example, `a.b[c]` gives `a`, `a.b` and `a.b[c]`."""
     return [*(path[:at] for at, letter in enumerate(path) if letter in ".["), path]
 
 
@@ -75,7 +75,10 @@ def _list_owned(fields: Object, value: Any, path: str) -> Iterator[str]:
 
 
 def _list_reordered(before: Any, after: Any, path: str) -> Iterator[tuple[str, str, str]]:
-    """`difference` ignores the order of named items, but that of init containers or of `env` has an effect."""
+    """Yield the lists whose named items changed order.
+
+    `difference` ignores this order, but it matters for init containers and `env`.
+    """
     if isinstance(before, dict) and isinstance(after, dict):
         for name in (each for each in before if each in after):
             yield from _list_reordered(before[name], after[name], f"{path}.{name}" if path else name)

@@ -10,7 +10,7 @@ from sloth.kube.wire import Object
 
 
 def resolve_hidden(original: Object, edited: Object, live: Object) -> tuple[Object, Object]:
-    """Return both texts of a Secret for the three-way merge, with all values below `data`.
+    """Return the original and the edited Secret for the three-way merge, with all values moved under `data`.
 
     A value that the user left alone is equal in both, so the merge keeps the live one. A mask under a new key stays a mask,
     and the client refuses it.
@@ -33,7 +33,11 @@ def resolve_hidden(original: Object, edited: Object, live: Object) -> tuple[Obje
 
 
 def _move_to_data(typed: Object, data: Object, shown: Object) -> None:
-    """Move the texts of `stringData`. Whoever renames `data` to type one value does not mean the others as text."""
+    """Move the values of `stringData` to `data`.
+
+    Unchanged values are not encoded again, because a user who renames `data` to type one value does not mean the other values as
+    plain text.
+    """
     for key, value in list(typed.items()):
         if not isinstance(value, str):
             continue  # the server refuses it

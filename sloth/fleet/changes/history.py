@@ -63,14 +63,17 @@ class _Kept(msgspec.Struct):
 
 
 class History:
-    """`root` is sloth's data folder. All methods block, and raise StateError."""
+    """Stores one user's recent changes under `root`, sloth's data directory. All methods block, and can raise StateError."""
 
     def __init__(self, root: Path, cluster: str, user: str) -> None:
         self._owner = hashlib.sha256(dumps([cluster, user])).hexdigest()[:32]
         self._folder, self._seal = root / "ui" / "changes" / self._owner, KeySeal(root)
 
     def add(self, verb: str, outcomes: Sequence[Outcome]) -> AppliedChange:
-        """Keep a change, and forget the oldest. Raises CredentialsError if it has a Secret and there is no key."""
+        """Save a change, and delete the oldest changes.
+
+        Raises CredentialsError if the change has a Secret and there is no key.
+        """
         now = datetime.now(UTC)
         listed = [_list_object(after, created=before is None) for before, after in outcomes]
         change = AppliedChange(id=f"{now:%Y%m%d%H%M%S%f}-{secrets.token_hex(4)}", at=now, verb=verb, objects=listed)
@@ -82,7 +85,7 @@ class History:
         return change
 
     def list_changes(self) -> list[AppliedChange]:
-        """Newest first. Damaged files are passed over."""
+        """List the saved changes, newest first. Damaged files are skipped."""
         changes = []
         with explain_read_errors(self._folder):
             for path in self._list_files():
@@ -91,7 +94,7 @@ class History:
         return changes
 
     def read(self, change: str) -> list[Outcome]:
-        """Raises UsageError, KubernetesError (`kube/sealed`)."""
+        """Return each object before and after a saved change. Raises UsageError or KubernetesError (`kube/sealed`)."""
         kept = None
         with explain_read_errors(self._folder), suppress(FileNotFoundError, msgspec.DecodeError):
             if _ID.fullmatch(change):
@@ -106,7 +109,7 @@ class History:
         return [(None if created else next(objects), next(objects)) for created in kept.created]
 
     def mark_undone(self, change: str) -> None:
-        """It stays listed; its objects are forgotten."""
+        """Mark a change as undone. The change stays in the list, but its saved objects are deleted."""
         for each in self.list_changes():
             if each.id == change:
                 self._write(replace(each, undone=True), b"")

@@ -1,4 +1,4 @@
-"""Manifests that callers send, and get."""
+"""Parses and checks the manifests that callers send, and cleans up the manifests that callers receive."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from sloth.kube.wire import Object
 
 
 def check_segments(*names: str) -> None:
-    """Refuse what would lead to another path of the API (apimachinery, api/validation/path). Raises UsageError."""
+    """Refuse names that would lead to another URL path of the API (apimachinery, api/validation/path). Raises UsageError."""
     for name in names:
         if name in (".", "..") or "/" in name or "%" in name or not name.isprintable():
             raise UsageError("web/invalid-request", f"{name!r} cannot be a name", hint="correct the name or the namespace")
 
 
 async def read_manifests(files: Sequence[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
-    """The objects of named texts; at least one. A name is only shown, never opened. Raises UsageError."""
+    """Parse at least one object from pairs of file name and text. The names are only shown, never opened. Raises UsageError."""
     manifests = await asyncio.to_thread(read, files, need_names=need_names)
     if not manifests:
         raise UsageError("kube/no-object", "there is no object in the text", hint="add a manifest in YAML or JSON")
@@ -29,7 +29,7 @@ async def read_manifests(files: Sequence[tuple[str, bytes]], *, need_names: bool
 
 
 async def read_manifest(name: str, text: bytes, *, need_name: bool = True) -> Manifest:
-    """The one object of a text. Raises UsageError."""
+    """Parse a text that must contain exactly one object. Raises UsageError."""
     first, *others = await read_manifests([(name, text)], need_names=need_name)
     if others:
         raise UsageError("kube/no-object", "the text must hold one object", where=others[0].where, hint="apply takes several")
@@ -37,7 +37,7 @@ async def read_manifest(name: str, text: bytes, *, need_name: bool = True) -> Ma
 
 
 def _check_mappings(manifest: Manifest) -> None:
-    """The fields that are read before the cluster has checked them."""
+    """Check that the fields that sloth reads before the cluster has validated them are mappings."""
     item = manifest.object
     fields = {f"metadata.{key}": item["metadata"].get(key) or {} for key in ("labels", "annotations")}
     if item["kind"] == "CustomResourceDefinition":

@@ -1,4 +1,4 @@
-"""Three-way merge of objects: one's own changes, on top of what others have changed since."""
+"""Merges Kubernetes objects three ways, applying the user's changes on top of the changes that others have made since."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ _COUNTERS = {"deployment.kubernetes.io/revision", "deprecated.daemonset.template
 
 
 def strip(item: Object) -> Object:
-    """The object without what the cluster writes by itself."""
+    """Return the object without the status and the metadata that the cluster writes itself."""
     meta = {key: value for key, value in item["metadata"].items() if key not in _SERVER_FIELDS}
     meta["annotations"] = {key: value for key, value in (meta.get("annotations") or {}).items() if key not in _COUNTERS}
     return {**{key: value for key, value in item.items() if key != "status"}, "metadata": meta}
 
 
 def merge(base: Object, mine: Object, theirs: Object) -> tuple[Object, list[str]]:
-    """Return the merged object, and the paths that both sides changed differently. There `mine` wins."""
+    """Return the merged object, and the paths that both sides changed differently. In such conflicts, `mine` wins."""
     clashes: list[str] = []
     return _merge_value(base, mine, theirs, "", clashes), clashes
 

@@ -1,4 +1,4 @@
-"""Put back what a change replaced, and delete what it created."""
+"""Undoes a change by restoring the values that the change replaced and deleting the objects that the change created."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _CONTROL_PLANE = {"kube-controller-manager", "kube-scheduler", "kubelet", "k3s"}
 
 @dataclass(frozen=True)
 class Undo:
-    """One change of a user's history."""
+    """A request to undo one change from a user's history."""
 
     history: History
     change: str
@@ -52,7 +52,10 @@ class Undo:
 
 
 def _loses_more(step: Step) -> bool:
-    """Tell whether more goes than the keys and fields that are undone. Later changes of those are clashes."""
+    """Return whether the step loses more than the keys and fields that are undone.
+
+    Later changes to those keys and fields are reported as conflicts instead.
+    """
     own = (step.entry.kind, step.entry.namespace, step.entry.name)
     for loss in step.losses:
         is_undone = loss.code in ("secret", "field") and (loss.kind, loss.namespace, loss.name) == own

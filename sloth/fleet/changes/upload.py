@@ -1,4 +1,4 @@
-"""Manifests, applied server-side by the apply engine."""
+"""Compares uploaded manifests with the cluster, and applies them with server-side apply."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from sloth.terminal.json_view import errors_of
 
 @dataclass(frozen=True)
 class Upload:
-    """Named texts. `namespace` is for the objects that name none."""
+    """Uploaded manifests, as pairs of file name and text. `namespace` is the default for objects without a namespace."""
 
     files: Sequence[tuple[str, bytes]]
     namespace: str
@@ -55,7 +55,7 @@ class Upload:
 
 
 async def list_steps(client: AsyncClient, proposal: Proposal) -> list[Step]:
-    """Raises ApiError."""
+    """Convert the proposal's changes to steps, by comparing them with the live objects. Raises ApiError."""
     existing = [each for each in proposal.changes if each.action != "create"]
     found = await client.manifests.read_applied([each.entry for each in existing])
     live = {each.entry.key: item for each, item in zip(existing, found, strict=True)}
@@ -65,7 +65,7 @@ async def list_steps(client: AsyncClient, proposal: Proposal) -> list[Step]:
 
 
 async def _propose(client: AsyncClient, manifests: Sequence[Manifest], *, force: bool = False) -> Proposal:
-    """With conflicts, the plan that overrules them: so they can be shown field by field."""
+    """Plan the apply. If there are ownership conflicts, return the forced plan, so that each conflicting field can be shown."""
     try:
         return await client.manifests.plan(*manifests, force=force)
     except (SlothError, ManyErrors) as failure:

@@ -1,4 +1,4 @@
-"""Holds the real `helm rollback` to its plan. Helm reads everything again, and deletes by name alone."""
+"""Ensures that the real `helm rollback` follows its plan, because Helm reads everything again and deletes by name alone."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.kube.wire import JSON, Answer, Request, document, dumps, loads, ok
 
 
 class Guard:
-    """Sends Helm's writes. It keeps its `failures`, because Helm 3 passes over those of deletions."""
+    """Checks and sends Helm's write requests. Errors are kept in `failures`, because Helm 3 ignores failed deletions."""
 
     def __init__(self, client: AsyncClient, current: Stored, target: Stored, steps: Sequence[Step]) -> None:
         self.failures: list[SlothError] = []
@@ -29,7 +29,7 @@ class Guard:
         self._deletable = {step.entry.uid for step in steps if step.action == "delete"}
 
     async def write(self, request: Request) -> Answer:
-        """Raises SlothError."""
+        """Send one of Helm's write requests, unless the request deviates from the plan. Raises SlothError."""
         try:
             if not self.has_begun:
                 await self._check_record(request)
@@ -46,7 +46,7 @@ class Guard:
         return answer
 
     async def _check_record(self, request: Request) -> None:
-        """Compare Helm's first write, the new revision, with the plan. The dry run translates its protobuf."""
+        """Compare Helm's first write, the new revision, with the plan. A dry run converts the request's protobuf to JSON."""
         trial = as_dry_run(replace(request, headers={**request.headers, "Accept": JSON}))
         new = await asyncio.to_thread(decode_revision, document(await self._client.send(trial), trial))
         release, planned = self._current.summary, self._target.document

@@ -1,4 +1,4 @@
-"""Runs the real Helm as one user. It gets no credentials, and each of its writes passes a function of the caller."""
+"""Runs the Helm binary on behalf of a user. Helm gets no credentials, and each write passes through the caller's function."""
 
 from __future__ import annotations
 

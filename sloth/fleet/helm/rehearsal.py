@@ -1,4 +1,4 @@
-"""Turns the writes of `helm rollback` into dry runs, and notes what each would do. Helm's own dry run tries no object."""
+"""Converts the writes of `helm rollback` to dry runs and records their effects. Helm's own dry run validates no object."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MANAGER = "helm"
 
 
 class Rehearsal:
-    """`record` is the name of the Secret of the new revision."""
+    """Collects the steps of a Helm rollback in a dry run. `record` is the name of the new revision's Secret."""
 
     def __init__(self, client: AsyncClient, record: str) -> None:
         self.steps: list[Step] = []
@@ -40,7 +40,10 @@ class Rehearsal:
         )
 
     async def write(self, request: Request) -> Answer:
-        """Answer as the cluster would. Failures are noted, as Helm 3 passes over those of deletions. Raises SlothError."""
+        """Respond to one of Helm's writes as the cluster would, without changing anything.
+
+        Failures are recorded, because Helm 3 ignores failed deletions. Raises SlothError.
+        """
         subject = subject_of(request)
         # Helm first creates the revision's Secret, and replaces nothing but such Secrets.
         is_record = subject.kind == "secrets" and (not self._begun or request.method == "PUT")

@@ -1,4 +1,4 @@
-"""Releases and their revisions, from Helm's Secrets."""
+"""Reads Helm releases and their revisions from Helm's Secrets."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Hook(msgspec.Struct, frozen=True):
 
 
 class Document(msgspec.Struct, frozen=True):
-    """What sloth reads of a stored revision (helm/helm, pkg/release/v1). It holds secrets."""
+    """The fields of a stored Helm revision that sloth reads (helm/helm, pkg/release/v1). The document contains secrets."""
 
     info: _Info = _Info()
     chart: _Chart = _Chart()
@@ -99,7 +99,7 @@ async def read_history(client: AsyncClient, namespace: str, name: str) -> list[S
 
 
 async def read_revision(client: AsyncClient, namespace: str, name: str, revision: int) -> Stored:
-    """Find a revision by its Secret's name, as Helm does: a copy has the same labels. Raises SlothError."""
+    """Read a revision by its Secret's name, as Helm does, because a copy of the Secret has the same labels. Raises SlothError."""
     found = [each async for each in _read(client, namespace, f"name={name}", f"metadata.name={name_secret(name, revision)}")]
     if not found or found[0].summary.status == UNREADABLE:
         raise _refuse_missing(f"Helm release {namespace}/{name}: a readable revision {revision}")
@@ -107,14 +107,14 @@ async def read_revision(client: AsyncClient, namespace: str, name: str, revision
 
 
 def mask_values(values: Any) -> Any:
-    """Keep the keys only."""
+    """Return `values` with the keys kept and every value replaced by a mask."""
     if isinstance(values, dict):
         return {key: mask_values(value) for key, value in values.items()}
     return [mask_values(each) for each in values] if isinstance(values, list) else HIDDEN
 
 
 def hide_values(message: str, *documents: Document) -> str:
-    """Take the user's values out of a message of Helm, which may quote a whole object."""
+    """Mask the user's chart values in a message from Helm, which may quote a whole object."""
     texts = {text for each in documents for text in _list_texts(each.config) if len(text) >= _SHORTEST_HIDDEN}
     for text in sorted(texts, key=len, reverse=True):
         message = message.replace(base64.b64encode(text.encode(errors="replace")).decode(), HIDDEN).replace(text, HIDDEN)
@@ -137,7 +137,7 @@ async def _read(client: AsyncClient, namespace: str, labels: str, fields: str = 
 
 
 def decode_revision(secret: Object) -> Stored:
-    """A damaged revision is listed as such: it must hide neither itself nor the others."""
+    """Decode a revision from its Secret. A damaged revision is marked as unreadable, so that all revisions are still listed."""
     meta, labels = secret["metadata"], secret["metadata"]["labels"]
     try:
         document = msgspec.convert(unpack_release(secret), prepare(Document))

@@ -1,4 +1,4 @@
-"""The rollback of a Helm release as a plan. The real Helm both rehearses it and carries it out."""
+"""Plans and applies the rollback of a Helm release. The Helm binary performs both the dry run and the real rollback."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _FLUX = "helm.toolkit.fluxcd.io/name"
 
 @dataclass(frozen=True)
 class Rollback:
-    """A release, and the revision that it goes back to."""
+    """A request to roll a Helm release back to `revision`."""
 
     namespace: str
     name: str
@@ -87,7 +87,7 @@ class _Work:
         return sorted(rehearsal.steps, key=lambda step: step.label)
 
     async def carry_out(self, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
-        """Add nothing to `done`: an undo of the objects would leave Helm's record wrong."""
+        """Run the real rollback. Nothing is added to `done`, because undoing the objects would leave Helm's history wrong."""
         guard = Guard(client, self.current, self.target, steps)
         failure = "the rollback failed, and may be done in part"
         try:
@@ -100,14 +100,17 @@ class _Work:
             raise self.refuse(failure if guard.has_begun else "nothing was changed", detail=self._hide(detail))
 
     def is_stranger(self, step: Step) -> bool:
-        """Tell whether the step's object lacks this release's mark. Helm asks that in an upgrade, but not in a rollback."""
+        """Return whether the step's object lacks this release's annotations.
+
+        Helm checks this in upgrades, but not in rollbacks.
+        """
         if step.live is None:
             return False
         marks, release = part(step.live["metadata"], "annotations"), self.current.summary
         return (marks.get(RELEASE_NAMESPACE), marks.get(RELEASE_NAME)) != (release.namespace, release.name)
 
     def describe(self) -> Step:
-        """Return the step of the release itself. It makes the plan stale if one of the two revisions is rewritten."""
+        """Return the step for the release itself. This step makes the plan stale if either of the two revisions is rewritten."""
         now, then = self.current.summary, self.target.summary
         change = partial(FieldChange, owners=[], changed_since=False)
         fields = [change(path="revision", before=str(now.revision), after=f"{now.revision + 1}, a copy of {then.revision}")]
@@ -152,7 +155,10 @@ class _Work:
 
 
 async def _list_hook_steps(client: AsyncClient, target: Stored) -> list[Step]:
-    """Hooks cannot be rehearsed, because Helm waits for them. An object with a hook's name counts as deleted."""
+    """List the steps for the rollback hooks, which get no dry run because Helm waits for them.
+
+    An existing object with a hook's name counts as deleted.
+    """
     steps = []
     for hook in target.document.hooks or ():
         events = " and ".join(event for event in _HOOK_EVENTS if event in (hook.events or ()))
@@ -173,7 +179,10 @@ async def _list_hook_steps(client: AsyncClient, target: Stored) -> list[Step]:
 
 
 def _hide_secrets(step: Step) -> Step:
-    """A plan shows whole objects that come or go, and charts also put passwords into those that are no Secrets."""
+    """Redact the object that a step creates or deletes.
+
+    A plan shows such objects in full, and charts also put passwords into objects other than Secrets.
+    """
     if step.action == "create":
         return replace(step, result=redact_document(step.result))
     return replace(step, live=redact_document(step.live)) if step.action == "delete" else step

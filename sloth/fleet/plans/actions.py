@@ -1,4 +1,7 @@
-"""One action on one or many objects of a kind, as the page's buttons ask for it. Their losses are judged together."""
+"""Plans one action of the web UI's buttons on one or more objects of a kind.
+
+Data losses are assessed for all objects together.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ _CRONJOBS = ("cronjobs.batch",)
 
 @dataclass(frozen=True)
 class Action:
-    """One row of the table. RBAC must allow `verb` and `subresource` on the object, or on the kind that it `creates`."""
+    """An entry of `ACTIONS`. RBAC must allow `verb` and `subresource` on the object, or on the kind that the action `creates`."""
 
     title: str
     try_on: Callable[[AsyncClient, Object, ActOnObjects], Awaitable[Draft]]
@@ -45,7 +48,7 @@ class Action:
 
 
 async def try_action(client: AsyncClient, change: ActOnObjects) -> Part:
-    """Raises SlothError, ManyErrors."""
+    """Dry-run an action on the selected objects, and return the resulting part of the plan. Raises SlothError or ManyErrors."""
     action = ACTIONS[change.action]
     resource = await client.resource(change.kind)
     if not action.fits(resource):
@@ -75,7 +78,10 @@ def _raise_failures(results: Sequence[object], predicate: str) -> None:
 
 
 async def read_chosen(client: AsyncClient, resource: Resource, chosen: Sequence[ObjectName]) -> list[Object]:
-    """Leave out those that are gone: pods go while rows are marked, and an interrupted deletion has done a part."""
+    """Read the selected objects, omitting those that no longer exist.
+
+    Pods can disappear while rows are selected, and an interrupted deletion has already removed some objects.
+    """
     uids = {}
     for each in chosen:
         check_segments(each.name, each.namespace)
@@ -88,7 +94,10 @@ async def read_chosen(client: AsyncClient, resource: Resource, chosen: Sequence[
 
 
 async def _try_scale(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    """Use the subresource: a role may allow only that, and custom kinds keep the count where they like."""
+    """Plan scaling through the `scale` subresource.
+
+    A role may allow only that subresource, and custom kinds can store the replica count in any field.
+    """
     entry = entry_of(live, live)
     await client.scale(entry.resource, entry.name, change.replicas, entry.namespace, dry_run=True)
     result = await client.run(with_replicas(live, change.replicas))
@@ -109,7 +118,10 @@ async def _try_rollback(client: AsyncClient, live: Object, change: ActOnObjects)
 
 
 async def _refuse_deploy(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    """A deploy to an application has become its operation before."""
+    """Refuse to deploy to an object that is not an application.
+
+    A deploy to an application was already converted to an operation.
+    """
     raise refuse_change(f"{title_of(live)} does not stand for one application of the spec", "edit its image instead")
 
 

@@ -12,7 +12,7 @@ _KINDS = {"web": "Deployment", "worker": "Deployment", "job": "CronJob"}
 
 
 class AppPart(NamedTuple):
-    """`role` is `web`, `worker` or `job`. `key` is the name of a worker or job in the entry."""
+    """A workload of an application. `role` is `web`, `worker` or `job`. `key` is the name of a worker or job in the entry."""
 
     application: str
     role: str
@@ -20,7 +20,7 @@ class AppPart(NamedTuple):
 
 
 def find_app_part(item: Map) -> AppPart | None:
-    """Return what this object is in its application; None for any other object, also for a copy with another name."""
+    """Return the object's application and role, or None for any other object, including a copy with another name."""
     meta = part(item, "metadata")
     labels = part(meta, "labels")
     application = text(labels, LABEL)

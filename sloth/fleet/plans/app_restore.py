@@ -17,7 +17,7 @@ _AGE = re.compile(r"\d+ \w+ (old, |(?=newer than))")  # ages grow between the pl
 
 
 def check_restore(spec: ClusterSpec, entry: AddonSpec, request: Request) -> list[str]:
-    """Refuse claims that the spec does not give to this application, and return the risks. Raises UsageError."""
+    """Refuse PVCs that the spec does not assign to this application, and return the risks of the restore. Raises UsageError."""
     values, database = request.values, name_database(entry)
     if bool(values.backup) == bool(values.at):  # the newest backup could be another one by the time of the run
         raise refuse_change("a restore needs either a backup or a time")
@@ -34,7 +34,7 @@ def check_restore(spec: ClusterSpec, entry: AddonSpec, request: Request) -> list
 
 
 def describe_restore(request: Request, dry_run: Mapping[str, Any], command: Command, risks: list[str]) -> Part:
-    """Turn the result of the command's dry run into a part. Raises UsageError if the restore needs a further flag."""
+    """Convert the result of the command's dry run to a part of the plan. Raises UsageError if the restore needs another flag."""
     if refusal := dry_run["refusal"]:
         hint = request.command_line.replace("--yes", "--dry-run", 1)
         raise UsageError(refusal["code"], refusal["summary"], detail=refusal["detail"], hint=hint)

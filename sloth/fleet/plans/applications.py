@@ -25,7 +25,7 @@ _LEFT_TO_A_TERMINAL = ("assistant/no-record", "web/forbidden", "web/spec-unknown
 
 
 async def widen_to_application(scope: Scope, mend: Mend) -> Mend:
-    """Return the application's operation that the mend stands for, or else the mend.
+    """Convert a fix of one workload into the matching operation on its application. Other fixes are returned unchanged.
 
     Raises SlothError; without the spec or the right, its hint is the operation's command.
     """
@@ -38,7 +38,7 @@ async def widen_to_application(scope: Scope, mend: Mend) -> Mend:
 
 
 async def mend_application(scope: Scope, operation: RunOperation, namespace: str) -> Mend | None:
-    """Return the operation as a mend; None if the workloads in that namespace are a copy, or what is left of an entry.
+    """Wrap the operation in a fix. Returns None if the workloads in `namespace` are a copy or left over from a spec entry.
 
     Raises SlothError; without the spec or the right, its hint is the operation's command.
     """
@@ -53,20 +53,23 @@ async def mend_application(scope: Scope, operation: RunOperation, namespace: str
 
 
 async def require_workload_right(scope: Scope, namespace: str) -> None:
-    """The right to addons is not enough: another image can read the application's secrets. Raises SlothError."""
+    """Require permission to patch the Deployments in `namespace`. Raises SlothError.
+
+    The permission for addons is not enough, because another image can read the application's secrets.
+    """
     if not scope.actor.is_owner and not await scope.client.may("patch", "deployments.apps", namespace):
         hint = f"ask an administrator for the role edit in {namespace}"
         raise UsageError("web/forbidden", f"{scope.actor.name} may not change the Deployments in {namespace}", hint=hint)
 
 
 async def require_application_rights(scope: Scope, mend: Mend) -> None:
-    """Check a member's rights before `sloth approve` gets the plan, which has this machine's. Raises SlothError."""
+    """Check a member's permissions before `sloth approve` runs the plan with this machine's permissions. Raises SlothError."""
     for request in (read_request(each) for each in mend.changes if isinstance(each, RunOperation)):
         await require_operation_right(scope, request)
 
 
 async def require_operation_right(scope: Scope, request: Request) -> None:
-    """Refuse an operation on an application or a database without the right to its namespace. Raises SlothError."""
+    """Refuse an operation on an application or database if the user lacks permission in its namespace. Raises SlothError."""
     if request.operation.on_application:
         await _find_namespace(scope, request)
     elif request.operation.right == "addons" and not scope.actor.is_owner:
@@ -75,7 +78,7 @@ async def require_operation_right(scope: Scope, request: Request) -> None:
 
 
 def _list_entry_namespaces(scope: Scope, name: str) -> set[str]:
-    """List the namespaces of this entry in the spec and in the applied spec, which still has an entry that was deleted."""
+    """List the namespaces of the addon entry `name` in the spec and in the applied spec, which still has deleted entries."""
     from sloth.config.load import from_document  # the spec's modules are slow to import
     from sloth.fleet.plans.spec_edits import open_source
 
@@ -85,7 +88,7 @@ def _list_entry_namespaces(scope: Scope, name: str) -> set[str]:
 
 
 async def _find_namespace(scope: Scope, request: Request) -> str:
-    """Return the namespace of the spec's entry; nothing if there is none. Refuses a user who may not operate it."""
+    """Return the namespace of the application's spec entry, or "" without an entry. Refuses a user who lacks permission."""
     from sloth.fleet.plans.spec_edits import locate_application, open_source  # the spec's modules are slow to import
 
     if scope.cluster.is_demo:
@@ -172,7 +175,7 @@ def _read_new_image(patch: Map, item: Object) -> object:
 
 
 def _read_only(patch: object, *path: str) -> object:
-    """Return the value at this path, if the patch has no other."""
+    """Return the value at `path` if the patch sets nothing else, and otherwise None."""
     for key in path:
         if not isinstance(patch, dict) or list(patch) != [key]:
             return None

@@ -1,4 +1,4 @@
-"""The only way from a plan to a change. The assistant itself cannot import it."""
+"""Approves and applies stored plans. No other module turns a plan into a change, and the assistant cannot import this one."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _SHOWN = 9  # lines of a stale plan, then and now
 
 @dataclass(frozen=True, kw_only=True)
 class Approval:
-    """A plan that was carried out. `healthy` is null if nothing was watched."""
+    """The result of applying a plan. `healthy` is null if nothing was watched."""
 
     plan: Plan
     healthy: bool | None
@@ -49,7 +49,7 @@ class Approval:
 async def approve(
     scope: Scope, prefix: str, *, wait: float = WAIT, say: Callable[[str], None] = lambda text: None, queue: Queue = "proposals"
 ) -> Approval:
-    """Plan again, and carry the plan out once if its outcome is the same; or continue it. Raises SlothError, ManyErrors."""
+    """Repeat the dry run, and apply the plan once if the outcome is the same; or resume it. Raises SlothError, ManyErrors."""
     store, digest = PlanStore.of(scope, queue), (await find_plan(scope, prefix, queue)).plan.digest
     began = time.monotonic()
     with ExitStack() as stack:
@@ -85,7 +85,7 @@ async def approve(
 
 
 async def release_operation(scope: Scope, digest: str, typed_name: str = "") -> tuple[Request, Command | None]:
-    """Use up a button's plan of one operation, if its outcome is the same. The caller starts its run. Raises SlothError."""
+    """Consume a button's single-operation plan if its outcome is unchanged. The caller starts the run. Raises SlothError."""
     store = PlanStore.of(scope, "buttons")
     with ExitStack() as stack:
         kept, lock = await asyncio.to_thread(stack.enter_context, store.claim(digest))
@@ -101,7 +101,7 @@ async def release_operation(scope: Scope, digest: str, typed_name: str = "") -> 
 
 
 def reject(options: Options, user: str, prefix: str) -> Plan:
-    """Forget a plan. Blocks. Raises SlothError."""
+    """Delete a waiting plan without applying it. Blocks. Raises SlothError."""
     store = PlanStore(data_root(options), user)
     with store.claim(prefix) as (kept, _), log_change(data_root(options) / "audit", _describe(kept, "reject", user)):
         store.remove(kept.plan.digest)
@@ -115,7 +115,7 @@ def _describe(kept: StoredPlan, verb: str, user: str) -> dict[str, object]:
 
 @dataclass
 class _Work:
-    """One attempt at a claimed plan. The plan's file says how far it has got."""
+    """One attempt to apply a claimed plan. The progress is stored in the plan's file."""
 
     scope: Scope
     store: PlanStore

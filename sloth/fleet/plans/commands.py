@@ -31,7 +31,7 @@ def add_options(words: Sequence[str], options: Sequence[str]) -> list[str]:
 
 
 def build_environment(options: Options, by: str, confirmed: Sequence[str], shown_losses: Sequence[str] | None) -> dict[str, str]:
-    """For a command that works on the same records, in the name of `by`, with a yes to these questions and losses only."""
+    """Build the environment of a command that uses the same state, acts as `by`, and accepts only these questions and losses."""
     given = {"SLOTH_STATE": options.state, limits.VARIABLE: options.timeout_factor}
     own = {"SLOTH_DATA_DIR": str(data_root(options).absolute()), AUDIT_USER: by, CONFIRMED: " ".join(confirmed)}
     if shown_losses is not None:
@@ -50,7 +50,10 @@ def _encode_member_words() -> str:
 
 
 async def run_command(options: Options, command: Command, *, by: str = "", lock: int | None = None) -> dict[str, Any]:
-    """Return its envelope. With a `lock`, which it inherits, it is at work and shows its progress. Raises its first error."""
+    """Run a sloth command, and return its JSON envelope. Raises the command's first error.
+
+    If `lock` is given, the command inherits the lock, counts as in progress and shows its progress.
+    """
     selection = [f"--file={name}" for name in command.files] or [f"--cluster={options.cluster}"]
     process = await asyncio.create_subprocess_exec(
         *PROGRAM,

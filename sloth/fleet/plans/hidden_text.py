@@ -1,4 +1,4 @@
-"""Keeps a model from getting text approved that a mask hides, as in `sh -c 'TOKEN="$(…)"'`."""
+"""Prevents a model from getting approval for text that secret masking hides from the user, as in `sh -c 'TOKEN="$(…)"'`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _PLAIN_WORD = re.compile(r"[\w+@!#%-][\w+@!#%.,:/=-]{0,255}")
 
 
 def check_hidden_text(steps: Iterable[Step]) -> list[str]:
-    """Return a risk for each field with a new masked word. Raises UsageError if a mask covers more than that."""
+    """Return a risk for each field with a new masked word. Raises UsageError if a mask hides more than a plain word."""
     risks = []
     for step in steps:
         for path, text in _list_new_hidden(step):
@@ -41,6 +41,6 @@ def _list_new_hidden(step: Step) -> Iterator[tuple[str, str]]:
 
 
 def _is_plain_word(text: str) -> bool:
-    """Whether it cannot be a script, also after `base64 -d`."""
+    """Return whether `text` is a single word that cannot be a script, even after `base64 -d`."""
     decoded = decode_base64(text) if len(text) >= 12 else None  # short words decode by chance
     return bool(_PLAIN_WORD.fullmatch(text)) and (not decoded or _is_plain_word(decoded))

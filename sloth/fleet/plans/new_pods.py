@@ -76,7 +76,10 @@ def _has_started(pod: Object, now: datetime, seconds: float) -> bool:
 
 
 def _check_pod(pod: Object, restarts: Map, now: datetime, *, is_last: bool) -> None:
-    """Raise KubernetesError if it has failed. A crash before the watch is forgiven once the container has outlived that run."""
+    """Raise KubernetesError if the pod has failed.
+
+    A crash before the watch is ignored once the container has run longer than the run that crashed.
+    """
     state = read_state(pod, now)
     for status in list_statuses(pod):
         ended = part(part(status, "state"), "terminated") or part(part(status, "lastState"), "terminated")

@@ -1,4 +1,4 @@
-"""What cordoning, draining and rebooting do to pods; and the first two by the API, for clusters that sloth did not create."""
+"""Describes how a cordon, drain or reboot affects pods. In clusters that sloth did not create, cordons and drains by the API."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ BY_API = ("nodes-cordon", "nodes-uncordon", "nodes-drain")
 
 
 async def describe_maintenance(client: AsyncClient, verb: str, values: Values) -> Part:
-    """Raises SlothError."""
+    """Describe the changes and risks of cordoning, uncordoning, draining or rebooting nodes. Raises SlothError."""
     lines, risks, marks = [], [f"the disruption budget {name} is overruled" for name in values.force_budgets], []
     for name in dict.fromkeys(values.nodes):
         if verb == "nodes-reboot":
@@ -87,7 +87,7 @@ async def _predict(client: AsyncClient, values: Values, *, reboots: bool) -> Out
 
 
 async def try_by_api(client: AsyncClient, verb: str, values: Values) -> Part:
-    """Raises SlothError."""
+    """Plan a cordon, uncordon or drain that goes through the Kubernetes API. Raises SlothError."""
 
     async def carry_out(client: AsyncClient, done: Sequence[Outcome]) -> None:
         if verb == "nodes-drain":

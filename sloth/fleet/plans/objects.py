@@ -1,4 +1,4 @@
-"""Changes of objects, tried by the server's dry run."""
+"""Plans changes to Kubernetes objects with a server-side dry run."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _UNSUPPORTED = 415  # custom kinds know no strategic merge
 
 
 async def try_objects(scope: Scope, change: PatchObject | ApplyManifests | DeleteObject) -> Part:
-    """Raises SlothError, ManyErrors."""
+    """Plan a patch, an apply or a deletion with a server-side dry run. Raises SlothError, ManyErrors."""
     try:
         draft = await _compare(scope, change)
     except (SlothError, ManyErrors) as failure:

@@ -1,4 +1,4 @@
-"""The operations that a plan can hold: their values, limits, rights and commands. The page and the assistant have no others.
+"""Defines the only operations that the web UI and the assistant can plan, with their values, limits, permissions and commands.
 
 A value is checked by its type, and stands in `--option=VALUE` or after `--`, so it cannot become an option.
 """
@@ -55,7 +55,7 @@ class Parameter:
 
 @dataclass(frozen=True, kw_only=True)
 class Operation:
-    """One row of the table."""
+    """The definition of one operation: its parameters, required permission and commands."""
 
     verb: str
     about: str
@@ -224,7 +224,7 @@ class Request:
 
     @property
     def command_line(self) -> str:
-        """Its command as a person types it."""
+        """The operation's command line as a person types it."""
         return shlex.join(["sloth", *(word for word in self.build_command() if word != "--")])
 
     def with_values(self, **values: object) -> Request:
@@ -234,7 +234,7 @@ class Request:
         return {"verb": self.verb, **self.given}
 
     def build_command(self, plan_file: str = "", *, lose_volumes: bool = False) -> list[str]:
-        """Return the words after `sloth` that carry it out."""
+        """Return the arguments after `sloth` that run the operation."""
         words = self.operation.command.split()
         if lose_volumes and self.operation.loses_volumes:
             words.append(ALLOW_DATA_LOSS)
@@ -243,7 +243,7 @@ class Request:
         return [*words, *self._write_values(self.operation.parameters)]
 
     def build_plan_command(self, plan_file: str = "") -> list[str]:
-        """Return the words that show its plan; none if it has no command for that."""
+        """Return the arguments that show the operation's plan, or none if the operation has no plan command."""
         words = self.operation.plan_command.split()
         if self.operation.saves_plan:
             words.append(f"--out={plan_file}")
@@ -265,7 +265,7 @@ class Request:
 
 
 def read_request(change: RunOperation) -> Request:
-    """Check an operation against the table. Raises UsageError."""
+    """Validate an operation and its values against `OPERATIONS`, and return the request. Raises UsageError."""
     operation = OPERATIONS.get(change.verb)
     if operation is None:
         raise refuse_change(f"operation {change.verb[:60]!r} not found", f"known: {', '.join(OPERATIONS)}")

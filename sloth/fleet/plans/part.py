@@ -1,4 +1,4 @@
-"""What one change of a mend would do."""
+"""Describes the planned outcome of one change in a fix."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.kube import AsyncClient
 
 
 class Command(msgspec.Struct, frozen=True, kw_only=True):
-    """A command of sloth, and what continues it after an interruption. `words` and `again` come after `sloth`."""
+    """A sloth command (`words`) and the command that resumes it after an interruption (`again`), both without `sloth`."""
 
     words: Sequence[str]
     again: Sequence[str] = ()
@@ -28,7 +28,7 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, kw_only=True)
 class Part:
-    """`marks` differ if the outcome does; they may depend on Secrets.
+    """The planned outcome of one change. `marks` are fingerprints that differ if the outcome does; they may depend on Secrets.
 
     `carry_out` comes before the `command`, and adds the objects that it has changed to its list, also if it fails.
     """

@@ -1,4 +1,4 @@
-"""A plan as people and programs see it. It has no value of a Secret."""
+"""Defines the plan that is shown to people and programs. A plan never contains the value of a Secret."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Plan:
 
 
 def format_plan(plan: Plan, command: str = "sloth approve") -> str:
-    """The plan as text. Its last line is the `command` with the digest, unless that is empty."""
+    """Format the plan as text. Unless `command` is empty, the last line shows `command` with the plan's digest."""
     lines = [f"Plan {plan.digest[:SHORT]} for {plan.cluster}: {plan.title}", *(f"  {line}" for line in plan.lines)]
     lines += [f"  price: {plan.price}"] if plan.price else []
     lines += [f"  risk: {risk}" for risk in plan.risks]

@@ -23,7 +23,7 @@ def name_debugger(change: ActOnObjects) -> str:
 
 
 async def try_force_delete(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    """As `kubectl delete --force`: finalizers stay."""
+    """Draft the forced deletion of a pod, like `kubectl delete --force`. Finalizers are not removed."""
     entry = entry_of(live, live)
 
     async def delete(client: AsyncClient, done: list[Outcome], *, dry_run: bool = False) -> None:
@@ -37,7 +37,7 @@ async def try_force_delete(client: AsyncClient, live: Object, change: ActOnObjec
 
 
 async def try_run(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    """As `kubectl create job --from`."""
+    """Draft a manual run of a CronJob, like `kubectl create job --from`."""
     ending = f"-manual-{change.suffix}"
     name = live["metadata"]["name"][: _LONGEST_JOB_NAME - len(ending)].rstrip(".") + ending
     job = build_job(live, name)
@@ -57,7 +57,7 @@ async def try_run(client: AsyncClient, live: Object, change: ActOnObjects) -> Dr
 
 
 async def try_debug(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    """As `kubectl debug --profile=baseline`, or `restricted` where the pod or its namespace allows no root."""
+    """Draft a debug container, like `kubectl debug --profile=baseline`, or `restricted` if the pod or namespace forbids root."""
     entry = entry_of(live, live)
     if part(live, "status").get("phase") in ("Succeeded", "Failed"):
         raise refuse_change(f"{title_of(live)} has ended, so no container can start in it")

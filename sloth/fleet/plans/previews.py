@@ -1,4 +1,4 @@
-"""Uploads, edits, undos and Helm rollbacks that a person has previewed on the page, as waiting plans."""
+"""Stores the uploads, edits, undos and Helm rollbacks that a person has previewed in the web UI as waiting plans."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _NOT_WAITING = ("assistant/bad-digest", "assistant/no-plan", "assistant/plan-at-
 
 
 class _Content(msgspec.Struct, frozen=True):
-    """The encrypted part of a preview: the key of its marks, and one source."""
+    """The encrypted part of a preview: the key for its fingerprints, and one upload, edit, undo or rollback."""
 
     key: bytes
     upload: Upload | None = None
@@ -61,13 +61,16 @@ class Previews:
         return (await asyncio.to_thread(self._store.add, stored)).digest
 
     async def find_source(self, digest: str) -> Source:
-        """Return what a waiting plan was made from."""
+        """Return the upload, edit, undo or rollback from which a waiting plan was created."""
         with ExitStack() as stack:
             _, content = await asyncio.to_thread(self._claim, stack, digest)
         return self._unwrap(content)
 
     async def take(self, digest: str, check: Callable[[Draft], None]) -> tuple[Source, Draft]:
-        """Compare again, and give out the draft once if its outcome is the same. If `check` raises, the plan goes on waiting."""
+        """Repeat the dry run and, if the outcome is the same, consume the plan and return its source and draft.
+
+        If `check` raises, the plan keeps waiting.
+        """
         with ExitStack() as stack:
             stored, content = await asyncio.to_thread(self._claim, stack, digest)
             if (await find_origin(self._scope)).identity != stored.origin.identity:
@@ -98,7 +101,7 @@ class Previews:
 
 
 def compute_digest(source: Source, draft: Draft) -> str:
-    """Name a change that is applied without waiting, for the audit log."""
+    """Compute the digest that identifies an immediately applied change in the audit log."""
     parts = [*(hashlib.sha256(text).hexdigest() for text in source.content), *_list_marks(_KEY, draft)]
     return hmac.digest(_KEY, "".join(parts).encode(), "sha256").hex()
 

@@ -1,4 +1,4 @@
-"""What a rehearsed plan does to the monthly price."""
+"""Describes how a plan changes the monthly price."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sloth.model.up_plan import UpPlan
 
 
 def describe_price(plan: UpPlan) -> str:
-    """`+8.00 EUR a month`. Empty unless every machine that comes or goes has a price."""
+    """Return the price change, such as `+8.00 EUR a month`. Empty unless every added or removed machine has a price."""
     changes = plan.bill.list_changes() if plan.bill else []
     if any(item.price is None for item in changes):
         return ""

@@ -1,4 +1,4 @@
-"""From a mend to a plan. Nothing here changes a cluster or a spec."""
+"""Turns a fix into a stored plan. Nothing here changes a cluster or a spec."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _LONGEST_TITLE = 200
 
 
 async def propose(scope: Scope, mend: Mend, *, via: str = "assistant", by_model: bool = False) -> Plan:
-    """Keep the plan for the scope's user. Raises SlothError (`assistant/no-change` if it would do nothing), ManyErrors.
+    """Plan a fix, and store the plan for the user. Raises SlothError (`assistant/no-change` if nothing changes), ManyErrors.
 
     `by_model`: a model wrote the values, so the plan is all that the user knows of them.
     """
@@ -103,20 +103,20 @@ def needs_typed_name(change: Change) -> bool:
 
 @work_for_owner()
 def _may_hold_secret(changes: str, parts: Sequence[Part]) -> bool:
-    """Whether the changes must be encrypted. Others are not, so a terminal with another passphrase can approve them."""
+    """Return whether the changes must be encrypted. Others stay plain, so a terminal with another passphrase can approve them."""
     if "Secret" in changes or any(step.entry.kind == "Secret" for part in parts for step in part.steps):
         return True
     return redact(changes) != changes or any(MASK in line for part in parts for line in part.lines)
 
 
 async def load_mend(scope: Scope, prefix: str) -> tuple[Plan, Mend]:
-    """A waiting plan of this cluster, and what it would change; that may hold values of Secrets. Raises SlothError."""
+    """Return a waiting plan of this cluster and its fix, which may contain values of Secrets. Raises SlothError."""
     kept = await find_plan(scope, prefix)
     return kept.plan, await asyncio.to_thread(PlanStore.of(scope).read_mend, kept)
 
 
 async def find_plan(scope: Scope, prefix: str, queue: Queue = "proposals") -> StoredPlan:
-    """Raises SlothError."""
+    """Return the stored plan of this cluster whose digest begins with `prefix`. Raises SlothError."""
     kept = await asyncio.to_thread(PlanStore.of(scope, queue).find, prefix)
     if not kept.origin.means(scope.cluster):
         raise refuse_unknown(prefix)
@@ -124,7 +124,7 @@ async def find_plan(scope: Scope, prefix: str, queue: Queue = "proposals") -> St
 
 
 async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
-    """Raises SlothError, ManyErrors."""
+    """Dry-run one change, and return its planned outcome. Raises SlothError, ManyErrors."""
     if isinstance(change, ActOnObjects):
         return await try_action(scope.client, change)
     if not isinstance(change, (EditSpec, RunOperation)):
@@ -140,13 +140,13 @@ async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
 
 
 async def require_rights(scope: Scope, subjects: Sequence[str]) -> None:
-    """Raises SlothError."""
+    """Require that the user has the `create` permission for each of `subjects`. Raises SlothError."""
     for subject in sorted(set(filter(None, subjects))):
         await review.require(scope.actor, scope.client, "create", subject)
 
 
 async def find_origin(scope: Scope) -> Origin:
-    """A record's cluster is known by its authority, also while its API is down. Raises SlothError."""
+    """Identify the cluster. A cluster with a state is identified by its CA, even if its API is down. Raises SlothError."""
     connection, source = scope.client.connection, scope.cluster.source
     signs: list[object] = [connection.ca]
     if source != "record":
@@ -164,17 +164,17 @@ async def find_origin(scope: Scope) -> Origin:
 
 
 def list_marks(part: Part) -> list[str]:
-    """A new risk makes a plan stale, too."""
+    """Return hashes of the part's marks and risks. Risks are included because a new risk also makes a plan stale."""
     return [hashlib.sha256(each.encode(errors="replace")).hexdigest() for each in (*part.marks, *part.risks)]
 
 
 def clean(text: str) -> str:
-    """One line, whatever the cluster has put into it."""
+    """Mask the secrets in `text`, and make it one printable line, whatever the cluster has put into it."""
     return printable(mask(text))
 
 
 def _find_subject(scope: Scope, change: Change) -> str:
-    """Empty if the change goes through the API, with the user's own rights."""
+    """Return the RBAC subject that the change requires, or "" if the change uses the API with the user's own permissions."""
     if isinstance(change, RunOperation):
         subject: str = read_request(change).operation.right or ""
         if change.verb in BY_API and scope.cluster.source != "record":
@@ -191,7 +191,7 @@ def _find_subject(scope: Scope, change: Change) -> str:
 
 
 async def _pin(scope: Scope, change: Change) -> Change:
-    """Replace what depends on the moment, such as `the last` or `one more`, by what it means now."""
+    """Resolve the values that depend on the current state, such as `the last` or `one more`, to what they mean now."""
     if isinstance(change, (EditSpec, ActOnObjects)):
         return change
     if not isinstance(change, RunOperation):
@@ -206,7 +206,7 @@ async def _pin(scope: Scope, change: Change) -> Change:
 
 
 def _refuse_overlap(parts: Sequence[Part]) -> None:
-    """Each change was tried on the cluster as it is, not as an earlier change leaves it."""
+    """Refuse changes that overlap, because each dry run saw the current cluster, not the result of the earlier changes."""
     if sum(bool(part.command and part.command.spec_after) for part in parts) > 1:
         raise refuse_change("a plan can apply the spec only once")
     touched: dict[str, set[str]] = {}

@@ -1,4 +1,4 @@
-"""Edits of the spec and operations on nodes, tried by sloth's own rehearsal, or up to the question that their command asks."""
+"""Plans spec edits and node operations, by a dry run or by running their command until it asks for confirmation."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ _BOOKKEEPING = re.compile(r": (change ConfigMap \S+-deployed|run Job \S+-(pull|m
 
 
 async def count_nodes(scope: Scope, operation: RunOperation) -> EditSpec:
-    """The edit for `nodes-add`, `nodes-reduce` or `nodes-resize`. Raises SlothError."""
+    """Return the spec edit for `nodes-add`, `nodes-reduce` or `nodes-resize`. Raises SlothError."""
     request = read_request(operation)
     loaded = (await _find_source(scope, request.operation.spec)).spec
     pool, count = count_pool(loaded, request)
@@ -66,7 +66,7 @@ async def count_nodes(scope: Scope, operation: RunOperation) -> EditSpec:
 
 
 async def try_operation(scope: Scope, change: EditSpec | RunOperation, scratch: Path) -> Part:
-    """`scratch` is a private folder that lasts until the part is carried out. Raises SlothError."""
+    """Dry-run a spec edit or operation. `scratch` is a private directory kept until the part is applied. Raises SlothError."""
     if isinstance(change, EditSpec):
         # `up` applies all edits of the file, which takes more than the right to add nodes.
         source = await _find_source(scope, "needed" if scope.actor.is_owner or not is_resize(change) else "applied")
@@ -100,7 +100,7 @@ async def _try_request(scope: Scope, request: Request, scratch: Path) -> Part:
 
 
 async def find_continuation(scope: Scope, command: Command) -> Command | None:
-    """What continues a command that has begun; None if it has changed nothing, or if the spec is not what was approved."""
+    """Return the command that resumes an interrupted one; None if it changed nothing, or if the spec is not the approved one."""
     source = await _find_source(scope, "needed" if command.spec_after else "optional")
     if command.spec_after and (source.basis == command.basis or _digest_spec(source.loaded) != command.spec_after):
         return None
@@ -257,7 +257,7 @@ async def _write_edit(scope: Scope, edit: Edit | None, client: AsyncClient, done
 
 
 async def try_reconcile(scope: Scope) -> Part:
-    """Bound to the branch's newest commit and its outcome. Raises SlothError, ManyErrors."""
+    """Plan what `sloth reconcile` holds back, bound to the branch's newest commit and outcome. Raises SlothError, ManyErrors."""
     return await asyncio.to_thread(_describe_waiting, scope)
 
 
@@ -299,7 +299,7 @@ def _describe_rehearsal(
 
 
 async def _try_question(scope: Scope, source: Source, request: Request, *, lose_volumes: bool = False) -> Part:
-    """Run a command up to its question. It checks quorum and volumes before that, and changes nothing."""
+    """Run a command until it asks for confirmation. Up to that point it checks quorum and volumes, and changes nothing."""
     words = request.build_command(lose_volumes=lose_volumes)
     try:
         await run_command(scope.options, _build_command(source, words))
@@ -328,7 +328,7 @@ async def _try_question(scope: Scope, source: Source, request: Request, *, lose_
 
 
 def _add_continuation(source: Source, request: Request, command: Command) -> Command:
-    """Note what `up` may do if a removal or replacement of nodes is interrupted."""
+    """Add the `up` command that resumes an interrupted removal or replacement of nodes."""
     from sloth.operations.nodes.action_add_remove import request_removal  # the phases are slow to import
 
     nodes = request.values.nodes

@@ -1,4 +1,4 @@
-"""The risks of a change: its losses, what it interrupts, and who may undo it. They stay the same while pods come and go."""
+"""Lists a change's risks: losses, interruptions, and tools that may undo it. The list is stable while pods come and go."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _POD_REFUSAL = re.compile(
 
 
 async def list_risks(client: AsyncClient, step: Step) -> list[str]:
-    """Raises SlothError."""
+    """List the risks of one step, including its losses. Raises SlothError."""
     found = [step.note] if step.note and step.action != "delete" else []
     if step.action == "delete" and step.live:
         found += _judge_deletion(step, step.live)
@@ -61,7 +61,7 @@ def _changes_pods(step: Step) -> bool:
 
 
 async def _try_pod(client: AsyncClient, workload: Object) -> list[str]:
-    """The server takes a workload whose pods it will refuse. Nothing is found for a user who may not create pods."""
+    """Dry-run a pod, as the API accepts a workload whose pods it will refuse. Finds nothing if the user cannot create pods."""
     meta, template = workload["metadata"], part(part(workload, "spec"), "template")
     volumes = {each["name"]: each for each in parts(part(template, "spec"), "volumes")}
     claims = (each["metadata"]["name"] for each in parts(part(workload, "spec"), "volumeClaimTemplates"))
@@ -98,7 +98,7 @@ def _judge_change(step: Step, live: Object, result: Object) -> Iterator[str]:
 
 
 def warn_of_spec(step: Step) -> str:
-    """Say that `sloth up` undoes this change of an addon's object; nothing for other objects, and for a restart."""
+    """Return a warning that `sloth up` undoes this change of an addon's object, or "" for other objects and for a restart."""
     addon = text(part(part(step.live or {}, "metadata"), "labels"), LABEL)
     is_restart = bool(step.fields) and all(_RESTARTED in f"{each.path} {each.after}" for each in step.fields)
     if not addon or is_restart or step.action == "same":

@@ -1,4 +1,4 @@
-"""A restart and a rollback of a workload, as patches."""
+"""Builds the patches that restart or roll back a workload."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.model.change import PatchObject
 
 
 async def build_patch(scope: Scope, verb: str, values: Values) -> PatchObject:
-    """Raises SlothError."""
+    """Build the patch for `rollout-restart` or `rollout-undo`. Raises SlothError."""
     rollout, namespace = scope.client.rollout, values.namespace or scope.namespace
     check_segments(namespace)
     resource, item = await rollout.workload(values.kind, values.name, namespace or None)
@@ -33,7 +33,7 @@ def build_restart(at: datetime) -> Object:
 
 
 async def build_rollback(client: AsyncClient, item: Object, to: int) -> Object:
-    """Return a merge patch. As with kubectl, a Deployment's own annotations go back too. Raises SlothError."""
+    """Return a rollback's merge patch. As in kubectl, a Deployment's own annotations are restored too. Raises SlothError."""
     meta = item["metadata"]
     history = await client.rollout.history(f"{item['apiVersion']}/{item['kind']}", meta["name"], meta["namespace"])
     wanted = revisions.chosen(history, to, f"{item['kind'].lower()}/{meta['name']}")

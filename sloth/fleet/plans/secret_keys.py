@@ -1,4 +1,4 @@
-"""Keeps the keys that a proposed manifest of a Secret leaves out: its author cannot read their values, so cannot repeat them."""
+"""Preserves the keys that a proposed Secret manifest omits, because its author cannot read their values to repeat them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.kube.wire import Object, dumps
 
 
 async def compare_keeping_keys(client: AsyncClient, upload: Upload) -> Draft:
-    """Compare an upload whose Secrets only add and change keys. Raises SlothError, ManyErrors."""
+    """Compare an upload with the cluster, letting its Secrets only add and change keys. Raises SlothError, ManyErrors."""
     draft = await upload.compare(client)
     dropped = _find_dropped(draft.steps)
     if not dropped:
@@ -31,7 +31,7 @@ async def compare_keeping_keys(client: AsyncClient, upload: Upload) -> Draft:
 
 
 def _find_dropped(steps: Sequence[Step]) -> dict[tuple[str, str], Object]:
-    """Return the data that would go, by the namespace and name of its Secret."""
+    """Return the Secret data that the steps would remove, by the Secret's namespace and name."""
     found = {}
     for step in steps:
         if step.live and step.result and is_secret(step.live):

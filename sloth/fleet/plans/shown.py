@@ -1,4 +1,4 @@
-"""What a preview has shown of losses. Its approval allows those, and none that appear later."""
+"""Lists the data losses that a preview has shown. Approving the preview allows these losses, but none that appear later."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from sloth.model.options import Options
 
 
 def open_source(options: Options, cluster: str, need: Need) -> Source:
-    """Choose the spec for an operation, whose output must confirm no member's guess at a secret. Raises SlothError."""
+    """Load the spec for an operation, so that its output cannot confirm a member's guess at a secret. Raises SlothError."""
     # In a context of its own: the caller does not get the passphrase, so it need not mask it.
     source = copy_context().run(choose_source, options, cluster, need)
     note_open_fields(source.record.document)

@@ -66,12 +66,12 @@ _SHOWN = 10  # refused fields
 
 
 def may_change(path: Path, *, by_owner: bool) -> bool:
-    """Whether a field is open to this user."""
+    """Return whether this user may change the spec field at `path`."""
     return by_owner or any(len(path) == _count_steps(pattern) and _agrees(path, pattern) for pattern in OPEN)
 
 
 def explain_closed(path: Path) -> str:
-    """Return why a field is closed; nothing if no table names it."""
+    """Return why only the owner may change a field, or "" if `CLOSED` does not list the field."""
     if path[:1] in (("apiVersion",), ("kind",), ("metadata",)):
         return "it identifies the cluster"
     for reason, patterns in CLOSED.items():
@@ -119,12 +119,12 @@ def list_changed(old: Fields, new: Fields) -> list[Path]:
 
 
 def is_resize(edit: EditSpec) -> bool:
-    """Whether it sets only counts of pools."""
+    """Return whether the edit sets only the counts of pools."""
     return all(path.split(".")[2:] == ["count"] for path in edit.values)
 
 
 def check_fields(edit: EditSpec) -> None:
-    """Refuse closed fields before the spec is read. The assistant never counts as the owner. Raises UsageError."""
+    """Refuse owner-only fields before the spec is read. The assistant never counts as the owner. Raises UsageError."""
     for path, value in edit.values.items():
         if not may_change(("spec", *path.split(".")), by_owner=False):
             raise refuse_change(f"a plan cannot set spec.{path[:80]}: edit the file, then `sloth plan`", ", ".join(OPEN))
@@ -149,7 +149,7 @@ def _walk(value: object, path: Path) -> Iterator[tuple[Path, Any]]:
 
 
 def _name_items(items: list[Any], path: Path) -> Iterator[tuple[str | int, Any]]:
-    """Yield pools or addons by name. Those without a name of their own keep their index, below which nothing is open."""
+    """Yield pools or addons keyed by name. Items without a unique name keep their index, so only the owner may edit them."""
     defaults = {"provider": DEFAULT_PROVIDER} if path[-1] == "pools" else {"enabled": True}
     entries = [{**defaults, **(item if isinstance(item, Mapping) else {"name": item})} for item in items]
     uses = Counter(str(entry.get("name")) for entry in entries)
@@ -163,7 +163,7 @@ def _count_steps(pattern: str) -> int:
 
 
 def _agrees(path: Path, pattern: str) -> bool:
-    """Whether path and pattern are the same as far as both go."""
+    """Return whether `path` matches `pattern` up to the length of the shorter one."""
     return all(
         wanted == "#" if isinstance(step, int) else wanted == "*" or (wanted != "#" and step in wanted.split("|"))
         for step, wanted in zip(path, ["spec", *pattern.split(".")], strict=False)
@@ -204,7 +204,7 @@ def _list_providers(fields: Fields) -> list[object]:
 
 
 def _is_plain_addon(name: str, fields: Fields) -> bool:
-    """Whether it is of the catalogue, takes no secret, and has only open settings."""
+    """Return whether the addon is in the catalogue, takes no secret, and has only settings that members may change."""
     settings = [path for path, value in fields.items() if path[:3] == ("spec", "addons", name) and value not in ({}, [])]
     return in_catalogue(name) and not addon(name).secrets() and all(may_change(path, by_owner=False) for path in settings)
 

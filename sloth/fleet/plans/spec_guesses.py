@@ -1,4 +1,4 @@
-"""Keeps a member's text out of a spec that has secrets in its files.
+"""Prevents a member from guessing secrets, by refusing the member's text in a spec that has secrets in its files.
 
 The editor, errors, plans and logs mask every copy of such a secret, so a right guess would come back masked.
 Small numbers and switches are too short to be masked, and may change.
@@ -21,13 +21,13 @@ _NEVER_MASKED = re.compile(r"[0-9]{1,4}|true|false", re.IGNORECASE)
 
 
 def check_typed_text(files: Iterable[HiddenText], shown: str, typed: str) -> None:
-    """Refuse a member's new text beside secrets. Call it before anything can quote that text. Raises UsageError."""
+    """Refuse a member's new text if the files have secrets. Call this before anything can quote the text. Raises UsageError."""
     if any(file.parts for file in files) and _split_at_numbers(typed) != _split_at_numbers(shown):
         raise _refuse_text()
 
 
 def check_planned_values(loaded: Loaded, edit: EditSpec) -> None:
-    """Refuse the same in a member's plan of the assistant. Raises SlothError."""
+    """Refuse text values in a member's assistant plan if the spec's files contain secrets. Raises SlothError."""
     names_label = any("labels" in path.split(".") for path in edit.values)  # its key is free text
     if not names_label and all(_NEVER_MASKED.fullmatch(str(value)) for value in edit.values.values()):
         return

@@ -26,7 +26,7 @@ _REFERENCE = re.compile(r"\{ *(?:env|file|command|vault|sops):")
 
 @dataclass(frozen=True)
 class HiddenText:
-    """A file's text as the page gets it. `parts` has the source text of each placeholder."""
+    """A file's text with placeholders for secrets, as sent to the web UI. `parts` maps each placeholder to its source text."""
 
     file: str
     text: str
@@ -51,7 +51,7 @@ class HiddenText:
         return restored
 
     def _fill(self, text: str) -> tuple[str, dict[str, Span]]:
-        """Return the text with its secrets, and where each is."""
+        """Replace the placeholders by their secrets. Return the text, and the span of each secret."""
         places = {}
         shift = 0
         for found in NUMBERED_MASK.finditer(text):
@@ -61,7 +61,7 @@ class HiddenText:
         return NUMBERED_MASK.sub(lambda found: self.parts[found[0]], text), places
 
     def _keeps_values(self, typed: Mapping[Path, Any], restored: str) -> bool:
-        """Whether the restored text means what was typed. Other quotes or indentation could make something else of a secret."""
+        """Return whether the restored text has the typed values. Other quotes or indentation could change a secret's value."""
         shown = _read_values(self.text, self.file)
         original = _read_values(self._fill(self.text)[0], self.file)
         expected = dict(typed)
@@ -128,7 +128,7 @@ def _find_spans(text: str, file: str, elsewhere: Iterable[str]) -> list[Span]:
 
 
 def _walk_nodes(node: yaml.Node, path: Path) -> Iterator[tuple[Path, yaml.Node]]:
-    """Yield the scalars. That of an alias is the anchor's."""
+    """Yield each scalar node with its path. An alias yields the node of its anchor."""
     if isinstance(node, yaml.MappingNode):
         for key, inner in node.value:
             yield from _walk_nodes(inner, (*path, key.value))
@@ -140,7 +140,7 @@ def _walk_nodes(node: yaml.Node, path: Path) -> Iterator[tuple[Path, yaml.Node]]
 
 
 def _locate_scalar(text: str, token: yaml.ScalarToken) -> Span:
-    """Return where its content is, without quotes or the header of a block."""
+    """Return the span of a scalar's content, without quotes or the header of a block."""
     start, end = token.start_mark.index, token.end_mark.index
     if token.style in ("|", ">"):
         content = text[start:end].partition("\n")[2].lstrip()
@@ -150,7 +150,7 @@ def _locate_scalar(text: str, token: yaml.ScalarToken) -> Span:
 
 
 def _find_in_scalar(text: str, token: yaml.ScalarToken, secrets: set[str]) -> list[Span]:
-    """Return the places of the secrets, or the whole content if escapes or folded lines obscure them."""
+    """Return the spans of the secrets in a scalar, or of its whole content if escapes or folded lines obscure them."""
     start, end = _locate_scalar(text, token)
     source = text[start:end]
     is_verbatim = source == token.value or token.style == "|"
@@ -160,7 +160,11 @@ def _find_in_scalar(text: str, token: yaml.ScalarToken, secrets: set[str]) -> li
 
 
 def _find_in_comments(text: str, scalars: list[Span], repeated: set[str]) -> Iterator[Span]:
-    """Search the comments between two values as one text, as they may be former lines of the spec. No span leaves its line."""
+    """Yield the spans of secrets in comments.
+
+    The comments between two values are searched as one text, because they may be commented-out lines of the spec. No span crosses
+    a line end.
+    """
     edges = [0, *(edge for span in scalars for edge in span), len(text)]
     for first, last in zip(edges[::2], edges[1::2], strict=True):
         lines = [found.span(1) for found in _COMMENT.finditer(text, first, last)]
@@ -190,7 +194,7 @@ def _read_values(text: str, file: str) -> dict[Path, Any]:
 
 
 def _walk_values(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
-    """Yield the plain values. Items of lists go by their name or path, so that they can be reordered."""
+    """Yield the plain values with their paths. List items are keyed by their name or path, so that they can be reordered."""
     if isinstance(value, dict):
         for key, inner in value.items():
             yield from _walk_values(inner, (*path, key))

@@ -1,4 +1,4 @@
-"""A spec's files as the editor shows them, and the edit that a typed text stands for."""
+"""Prepares a spec's files for the web editor, and converts the text that a user typed into a spec edit."""
 
 from __future__ import annotations
 
@@ -99,13 +99,13 @@ def _hide_contents(contents: Mapping[str, bytes]) -> dict[str, HiddenText]:
 
 
 def _merge(contents: Mapping[str, bytes]) -> object:
-    """Return what the files say together, with aliases expanded. No path or reference is followed."""
+    """Return the merged document of the files, with aliases expanded. No path or reference is followed."""
     trees = [read(content, name) for name, content in contents.items()]
     return without_nulls(reduce(merge, trees)).plain()
 
 
 def _describe_edit(name: str, old: object, new: object) -> str:
-    """Name the fields without their values: viewers can read runs."""
+    """Describe an edit by its changed fields. Values are omitted, because viewers can read runs."""
     paths = [show_path(path) for path in list_changed(list_fields(old), list_fields(new))]
     if not paths:
         return f"The edit of {name} changes no value that is in force."

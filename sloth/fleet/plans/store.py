@@ -41,7 +41,7 @@ _CHANGES = {each.__name__: each for each in get_args(Change)}
 
 
 class Origin(msgspec.Struct, frozen=True):
-    """How to find a plan's cluster again, and what tells it from a later one of the same name."""
+    """Identifies a plan's cluster: how to find it again, and how to distinguish it from a later cluster of the same name."""
 
     source: Source
     name: str
@@ -73,7 +73,7 @@ class StoredPlan(msgspec.Struct, frozen=True, kw_only=True):
         return hashlib.sha256(msgspec.json.encode([self.salt, self.origin.identity, changes, self.marks])).hexdigest()
 
     def is_stale(self, marks: Sequence[str], at: int = 0) -> bool:
-        """Whether change number `at` now has another outcome than was shown. An interrupted one may have less left to do."""
+        """Return whether change number `at` now has another outcome than shown. An interrupted change may have less to do."""
         if self.at_work and at == self.done:
             return not set(marks) <= set(self.marks[at])
         return list(marks) != self.marks[at]
@@ -85,7 +85,7 @@ def has_expired(since: datetime) -> bool:
 
 
 def encode_changes(changes: Sequence[Change]) -> str:
-    """Raises UsageError."""
+    """Encode the changes as JSON. Raises UsageError."""
     try:
         return msgspec.json.encode([[type(each).__name__, each] for each in changes], enc_hook=dict).decode()
     except (UnicodeError, RecursionError):
@@ -105,7 +105,7 @@ class PlanStore:
         return cls(data_root(scope.options), scope.actor.name, queue)
 
     def add(self, new: StoredPlan) -> Plan:
-        """Give it a digest and keep it. If the same outcome is waiting already, it keeps that digest."""
+        """Assign a digest to the plan, and store the plan. If a plan with the same outcome is waiting, its digest is reused."""
         changes = new.changes
         if new.sealed:
             changes = base64.b64encode(KeySeal(self._root).close(changes.encode(), "a plan")).decode()
@@ -126,7 +126,7 @@ class PlanStore:
         return old.plan
 
     def save(self, kept: StoredPlan) -> StoredPlan:
-        """Its life begins again."""
+        """Write the plan to its file, and restart its lifetime."""
         expires = f"{datetime.now(UTC) + LIFE:%Y-%m-%dT%H:%M:%SZ}"
         kept = msgspec.structs.replace(kept, plan=replace(kept.plan, expires=expires))
         with explain_write_errors(self._folder):
@@ -134,7 +134,7 @@ class PlanStore:
         return kept
 
     def list(self, prefix: str = "") -> Sequence[StoredPlan]:
-        """Newest first. Expired and damaged ones are passed over."""
+        """List the stored plans, newest first. Expired and damaged plans are skipped."""
         found, now = [], f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
         with explain_read_errors(self._folder):
             for path, _ in self._list_files(prefix):
@@ -169,7 +169,7 @@ class PlanStore:
 
     @contextmanager
     def claim(self, prefix: str) -> Iterator[tuple[StoredPlan, int]]:
-        """Yield the plan and its lock, which ends with the last process that has inherited it."""
+        """Lock a plan, and yield it with the lock. The lock is released when the last process that has inherited it ends."""
         digest = self.find(prefix).plan.digest
         with explain_write_errors(self._folder):
             lock = os.open(self._folder / f"{digest}.lock", os.O_RDWR | os.O_CREAT, 0o600)
@@ -199,7 +199,7 @@ class PlanStore:
                 return msgspec.structs.replace(kept, plan=replace(kept.plan, digest=digest))
 
     def _prune(self) -> None:
-        """The oldest give way, except those that have begun."""
+        """Delete expired plans, and the oldest plans beyond the limits unless they have begun."""
         size = 0
         for number, (path, stat) in enumerate(self._list_files()):
             size += stat.st_size

@@ -1,4 +1,4 @@
-"""The name that a person types on the page before a plan destroys data."""
+"""Chooses the name that a person must type in the web UI to confirm a plan that destroys data."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Undo of the last change: one of the user's own history, or an apply of a set."""
+"""Plans the undo of the last change, which is either in the user's own history or an apply with `--set`."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ from sloth.runtime.spec import data_root
 
 
 def open_history(scope: Scope) -> History:
-    """The same that the page Changes shows."""
+    """Open the user's change history, which the Changes page also shows."""
     return History(data_root(scope.options), scope.cluster.name, scope.actor.name or person())
 
 
 async def find_last_change(scope: Scope) -> RunOperation:
-    """Raises SlothError."""
+    """Return the operation that undoes the most recent change. Raises SlothError."""
     own = await asyncio.to_thread(open_history(scope).list_changes)
     found: list[tuple[datetime, dict[str, object]]] = [(each.at, {"change": each.id}) for each in own if not each.undone]
     for (namespace, name), applies in (await _list_sets(scope)).items():
@@ -50,7 +50,10 @@ async def find_last_change(scope: Scope) -> RunOperation:
 
 
 async def _list_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
-    """Their Secrets are encrypted with this machine's key, so they are the owner's. Those of addons follow the spec."""
+    """List the stored applies of each set. Only the owner gets any, because their Secrets are encrypted with this machine's key.
+
+    The sets of addons are omitted, because they follow the spec.
+    """
     parts: dict[tuple[str, str], list[Object]] = defaultdict(list)
     if scope.actor.is_owner:
         with suppress(ApiError):
@@ -65,7 +68,7 @@ async def _list_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
 
 
 async def try_undo(scope: Scope, values: Values) -> Part:
-    """Raises SlothError, ManyErrors."""
+    """Dry-run the undo of a change, or the rollback of a set. Raises SlothError, ManyErrors."""
     client = scope.client
     if values.change:
         what = "undo your change of " + re.sub(r"(....)(..)(..)(..)(..).*", r"\1-\2-\3 \4:\5 UTC", values.change)

@@ -41,7 +41,7 @@ class Dependency:
 
 
 def read_dependencies(spec: ClusterSpec, client: Client) -> dict[str, list[Dependency]]:
-    """Read the cluster, and simulate the failures. A replica that does not stream is no help. Raises SlothError."""
+    """Find the dependencies by simulating node failures. Replicas that do not stream are ignored. Raises SlothError."""
     lists = together([partial(client.list, kind, "*" if kind == "pods" else None) for kind in _KINDS])
     objects = dict(zip(_KINDS, lists, strict=True))
     pods = objects["pods"]
@@ -110,7 +110,7 @@ def _has_replicas(entry: AddonSpec, spec: ClusterSpec) -> bool:
 
 
 def predict_dependencies(entry: AddonSpec, spec: ClusterSpec) -> list[Dependency]:
-    """Return what follows from the entry alone, for a plan that changes the application."""
+    """Return the dependencies that follow from the spec entry alone, for a plan that changes the application."""
     found = []
     if name_database(entry) and not _has_replicas(entry, spec):
         found.append(Dependency("database", "", _edit_database(entry)))
@@ -122,7 +122,7 @@ def predict_dependencies(entry: AddonSpec, spec: ClusterSpec) -> list[Dependency
 
 
 def describe_dependencies(name: str, dependencies: Sequence[Dependency], *, row_loss: int | None = None) -> str:
-    """Return the application's line. `row_loss` is the number of seconds that the database's backup lags behind, if known."""
+    """Describe an application's dependencies in one line. `row_loss` is the lag of the database's backup in seconds, if known."""
     if not dependencies:
         return f"{name} keeps running if any one node fails"
     until = " until it has moved" if all(each.returns for each in dependencies) else ""

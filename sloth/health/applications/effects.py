@@ -11,7 +11,7 @@ from sloth.model.finding import Finding, quote
 
 
 def mark_effects(findings: Sequence[Finding], observed: Mapping[str, Observation]) -> list[Finding]:
-    """Return the same findings. Each cause lists its effects as evidence, and is as severe as the worst effect."""
+    """Mark each finding as a cause or an effect. A cause lists its effects as evidence, and is as severe as its worst effect."""
     causes = {finding: _find_cause(finding, findings, observed.get(finding.subject)) for finding in findings}
     marked = []
     for finding in findings:
@@ -31,7 +31,7 @@ def mark_effects(findings: Sequence[Finding], observed: Mapping[str, Observation
 
 
 def _find_cause(effect: Finding, findings: Sequence[Finding], seen: Observation | None) -> Finding | None:
-    """Return the deepest finding that explains this one: a fault of the database, or else a fault of the same workload."""
+    """Return the root cause of the finding `effect`: a fault of the database, or else a fault of the same workload."""
     if not seen or effect.code not in (*PART_CODES, *JOB_CODES, *OUTAGE_CODES):
         return None
     faults = sorted((each for each in findings if each.code in PART_CODES), key=lambda each: PART_CODES.index(each.code))

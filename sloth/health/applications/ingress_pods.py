@@ -54,7 +54,7 @@ def list_ingress_pods(client: Client, ingress_class: str) -> list[IngressPod]:
 
 
 def is_foreign_class(client: Client, ingress_class: str) -> bool:
-    """Return whether a class without pods belongs to a controller beside the cluster's own. Raises SlothError."""
+    """Return whether an ingress class without pods belongs to a controller other than the cluster's own. Raises SlothError."""
     return ingress_class not in _SELECTORS or (ingress_class != TRAEFIK and bool(list_ingress_pods(client, TRAEFIK)))
 
 
@@ -76,7 +76,7 @@ def _describe_pod(pod: Map, ingress_class: str) -> IngressPod:
 
 
 def read_statuses(client: Client, pod: IngressPod) -> Statuses | None:
-    """Return the requests since the pod started; None if its metrics are switched off. Raises SlothError."""
+    """Count the requests by Service and HTTP status since the pod started; None if its metrics are off. Raises SlothError."""
     try:
         with marking_probes(), client.dial(pod.name, pod.metrics_port, NAMESPACE) as tunnel:
             response = Exchange(tunnel, time.monotonic() + stretched(SECONDS)).get("localhost", "/metrics")

@@ -53,7 +53,7 @@ def _compare(service: Object, template: Object) -> str:
 
 
 def _compare_ingress(service: Object, ingress: Object) -> str:
-    """Say which port of the Service the Ingress misses, or return ""."""
+    """Describe a port to which the Ingress sends but which the Service lacks, or return ""."""
     offered = {port.get(key) for port in parts(service["spec"], "ports") for key in ("name", "port")}
     paths = [path for rule in parts(part(ingress, "spec"), "rules") for path in parts(part(rule, "http"), "paths")]
     backends = [part(part(path, "backend"), "service") for path in paths]

@@ -46,7 +46,7 @@ _RENEWAL_SECONDS = 3600
 
 
 class ApplicationObserver:
-    """Makes one observation of each application. `tallies` are those of the last one. `now` replaces the API server's time."""
+    """Observes each application once. `tallies` are the previous request counts. `now` overrides the API server's time."""
 
     def __init__(
         self, client: Client, tallies: Mapping[str, Tally], now: int | None = None, *, has_own_ingress: bool = True
@@ -87,7 +87,7 @@ class ApplicationObserver:
         return observations
 
     def _describe(self, name: str, place: str, namespace: Namespace) -> Observation:
-        """Return what the lists alone say of an entry."""
+        """Build an entry's observation from the listed objects alone."""
         objects = namespace.select(name)
         own = select_workloads(objects)
         database = Part("StatefulSet", place, name_used_database(own))
@@ -129,7 +129,11 @@ class ApplicationObserver:
         return any(time and abs(self._now - time.timestamp()) < LOCK_SECONDS for time in times)
 
     def _find_faults(self, namespaces: Mapping[str, Namespace], requested: Collection[str]) -> dict[str, list[Finding]]:
-        """The responses of a `requested` site say more than its log, and a database does not log its successful work."""
+        """Find the faults of each entry's objects and workloads.
+
+        The log of a `requested` site is not read, because its responses say more; nor is a database's log, because a database
+        does not log its successful work.
+        """
         checks, faults = [], {}
         for name, namespace in namespaces.items():
             objects, observer = namespace.select(name), PartObserver(self._client, self._now, namespace.pods, namespace.jobs)
@@ -142,7 +146,7 @@ class ApplicationObserver:
         return faults
 
     def _visit(self, ingress: Map, deployment: Map) -> Visit | str:
-        """Return the visit, or why there was none: "" behind a controller that sloth does not know."""
+        """Request a site. Returns the result, or the reason for sending no request: "" for an unknown ingress controller."""
         pods = self._pods[_get_class(ingress)]
         if not pods:
             is_missing = self._has_own_ingress and not is_foreign_class(self._client, _get_class(ingress))
@@ -156,7 +160,7 @@ class ApplicationObserver:
         return result
 
     def _probe(self, pod: IngressPod, ingress: Map, deployment: Map) -> Visit:
-        """Request the front page: not at all while a rejection is excused, and several times after a failure."""
+        """Request the front page, several times after a failure. No request is sent while a rejection counts as harmless."""
         page = self._recall_front_page(deployment)
         if page.is_excused(self._now) and pod.metrics_port:
             dial = partial(self._client.dial, pod.name, pod.https_port, NAMESPACE)
@@ -257,7 +261,7 @@ class ApplicationObserver:
         return self._now
 
     def _is_renewal_planned(self, ingress: Map, visit: Visit) -> bool:
-        """Return whether a certificate near its end is only short-lived."""
+        """Return whether a certificate expires soon only because it is short-lived, and its renewal is not overdue."""
         if not visit.certificate or visit.certificate.expires - self._now > WARNING_DAYS * DAY:
             return False
         meta = ingress["metadata"]

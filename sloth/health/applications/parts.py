@@ -149,7 +149,10 @@ class PartObserver:
         yield report_part(Severity.WARNING, name, about, summary, words, code="pods-restarting")
 
     def _check_logs(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
-        """No finding quotes a log, because findings are sent to webhooks and to users who may not read logs."""
+        """Report failures in the pods' logs.
+
+        No finding quotes a log, because findings are sent to webhooks and to users who may not read logs.
+        """
         for pod in pods[:_MOST_LOGS]:
             try:
                 failure = self._find_failure(pod)

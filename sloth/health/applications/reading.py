@@ -89,7 +89,10 @@ def _list_labelled(client: Client, kind: str, label: str = LABEL) -> list[Object
 
 
 def _list_tcp_routes(client: Client) -> list[Object]:
-    """An API server refuses a selector until it has cached a custom kind, which may begin only with this request."""
+    """List the TCP routes of the spec's entries without a selector.
+
+    An API server refuses selectors until it has cached a custom kind, which may begin only with this request.
+    """
     try:
         return list(filter(name_entry, client.list(_TCP_ROUTES, "*")))
     except ApiError as error:

@@ -20,7 +20,7 @@ from sloth.model.severity import Severity
 
 
 def select_live_pods(workload: Object, pods: Sequence[Object]) -> list[Object]:
-    """Return the pods of a workload that have neither ended nor been deleted. `pods` are of its namespace."""
+    """Return the pods of a workload that have neither ended nor been deleted. `pods` are all pods in its namespace."""
     own = [pod for pod in pods if selects(workload["spec"]["selector"], dict(part(pod["metadata"], "labels")))]
     return [pod for pod in own if "deletionTimestamp" not in pod["metadata"] and part(pod, "status").get("phase") not in ENDED]
 
@@ -31,7 +31,7 @@ def is_switching(site: Object, journal: Journal) -> bool:
 
 
 def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -> str:
-    """Return the image that the site serves. `pods` are needed only while it is switching."""
+    """Return the image that the site serves. `pods` are needed only while the site is switching versions."""
     wanted: str = get_container(site)["image"]
     if not is_switching(site, journal):
         return wanted
@@ -66,7 +66,7 @@ def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Obj
 
 
 def _is_same(image: str, other: str) -> bool:
-    """An admission webhook may change the registry in a pod's image, or add its digest."""
+    """Return whether two references name the same image. An admission webhook may change the registry, or add a digest."""
     (name, _, digest), (other_name, _, other_digest) = (each.rpartition("/")[2].partition("@") for each in (image, other))
     return digest == other_digest if digest and other_digest else name == other_name
 

@@ -46,7 +46,7 @@ def report_missing(name: str, summary: str) -> Finding:
 
 
 def suggest_diagnosis(about: Part) -> str:
-    """The assistant quotes the event or the log line that shows the cause, which `describe` does not."""
+    """Return the `sloth ask` command for a workload. Unlike `describe`, it quotes the event or log line that shows the cause."""
     return f"sloth ask check {about.kind.lower()} {about.namespace}/{about.name}"
 
 
@@ -65,7 +65,7 @@ def check_site(name: str, seen: Observation, now: float) -> Iterator[Finding]:
 
 
 def check_parts(name: str, seen: Observation) -> Iterator[Finding]:
-    """Yield what is wrong with the workloads, beside their counts of ready pods."""
+    """Yield the findings about an application's workloads, other than their counts of ready pods."""
     yield from seen.faults
     for cron_job, failed in seen.jobs.items():
         if failed:
@@ -75,7 +75,7 @@ def check_parts(name: str, seen: Observation) -> Iterator[Finding]:
 
 
 def check_last_deploy(name: str, record: Record, now: float, seen: Observation | None = None) -> Iterator[Finding]:
-    """Yield an unfinished deploy, and a failed one for a day or while the entry that has failed is still to be applied."""
+    """Report an unfinished deploy, and a failed deploy for a day or for as long as the failed entry is still to be applied."""
     seen = seen or Observation()
     if seen.unfinished_image and not seen.is_deploying:
         summary = (
@@ -98,7 +98,7 @@ def check_last_deploy(name: str, record: Record, now: float, seen: Observation |
 
 
 def describe_site(site: Site) -> str:
-    """Say what is known of a site without an outage."""
+    """Describe the status of a site that has no outage."""
     if not site.visit:
         return f"{site.url} was not requested: its ingress controller is not found in kube-system"
     if site.visit.is_excused:
@@ -107,7 +107,7 @@ def describe_site(site: Site) -> str:
 
 
 def describe_health(seen: Observation) -> str:
-    """Return the few words for an application without a fault."""
+    """Return the short status of an application without a fault, such as `Responds with 200`."""
     if seen.is_deploying:
         return f"Deploying version {name_image_version(seen.unfinished_image)}"
     if not (seen.site and seen.site.visit):

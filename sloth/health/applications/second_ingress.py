@@ -1,4 +1,4 @@
-"""Reports the Ingresses that can receive the visitors of an application's site."""
+"""Reports other Ingresses that can receive the requests for an application's site."""
 
 from __future__ import annotations
 

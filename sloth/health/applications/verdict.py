@@ -1,4 +1,4 @@
-"""The verdict on an application. `status`, `sloth app`, the web UI and the assistant all show this result."""
+"""Builds the overall health of an application, which `status`, `sloth app`, the web UI and the assistant all show."""
 
 from __future__ import annotations
 

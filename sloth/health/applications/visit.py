@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class Stream(Protocol):
-    """One connection. `receive` returns nothing at its end, or after the seconds."""
+    """One connection. `receive` returns empty bytes at the end of the stream, or when `seconds` have passed."""
 
     def send(self, data: bytes) -> None: ...
 
@@ -139,7 +139,7 @@ def visit_site(dial: Dial, domain: str, domains: Sequence[str], path: str = "") 
 
 
 def read_certificate(dial: Dial, domain: str, seconds: float = SECONDS) -> Visit:
-    """Do only the TLS handshake, which Traefik does not count as a request. Raises the SlothError of `dial`."""
+    """Read a site's certificate by a TLS handshake, which Traefik does not count as a request. Raises `dial`'s SlothError."""
     try:
         with dial() as stream:
             return Visit(certificate=Exchange(stream, time.monotonic() + stretched(seconds)).start_tls(choose_host(domain)))

@@ -49,7 +49,7 @@ _UNSUPPORTED = (501, 505)  # a method or a version of HTTP, as scanners send the
 
 @dataclass(frozen=True)
 class Request:
-    """`position` is that of its line in the log. `method` and `path` may be empty."""
+    """One request in an access log. `position` is the index of its line. `method` and `path` may be empty."""
 
     status: int
     method: str

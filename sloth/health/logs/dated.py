@@ -22,7 +22,7 @@ class DatedLine(NamedTuple):
 
 
 def parse_log(stamped: Iterable[str], now: datetime) -> list[DatedLine]:
-    """Take the kubelet's times off the lines, and redact them."""
+    """Split the kubelet's timestamps off the lines, and redact the secrets in the text."""
     lines = []
     for coloured in stamped:
         line = _COLOURS.sub("", coloured).rstrip()

@@ -61,7 +61,7 @@ _WORD = re.compile(r"\w+")
 
 @dataclass(frozen=True)
 class ErrorGroup:
-    """`line` is the newest of `count` lines that are alike."""
+    """A group of `count` similar error lines, of which `line` is the newest."""
 
     line: str
     count: int
@@ -90,7 +90,7 @@ def is_progress(line: str) -> bool:
 
 
 def is_warning(line: str) -> bool:
-    """Whether a line has that level, or tells of a request that was refused."""
+    """Return whether a line has the level warning, or reports a refused request."""
     return has_warning_level(line) or is_refused_request(line)
 
 
@@ -133,7 +133,7 @@ def find_exceptions(log: Sequence[str]) -> set[str]:
 
 
 def group_errors(log: Sequence[str], wanted: Callable[[str], object] = is_error) -> list[ErrorGroup]:
-    """Group the wanted lines: the most frequent first, and of equally frequent ones the newest."""
+    """Group similar lines that match `wanted`. The most frequent group comes first; on a tie, the newest."""
     alike: dict[str, list[str]] = {}
     for line in filter(wanted, reversed(log)):
         alike.setdefault(find_shape(line), []).append(line)
@@ -141,7 +141,7 @@ def group_errors(log: Sequence[str], wanted: Callable[[str], object] = is_error)
 
 
 def find_shape(line: str) -> str:
-    """Return what stays of a line without its times, numbers and ids."""
+    """Return the line without its times, numbers and ids."""
     return " ".join(word for word in _WORD.findall(line[:_LONGEST]) if not any(map(str.isdigit, word)))
 
 

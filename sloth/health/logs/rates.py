@@ -1,4 +1,4 @@
-"""Counts the good and the failed work in one log: whether the program fails, or its errors are rare."""
+"""Counts the successes and errors in a container's log, to decide whether the program is failing or its errors are rare."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _STATEMENT_DETAIL = re.compile(r"\b(?:DETAIL|HINT|CONTEXT|STATEMENT):  ")
 
 @dataclass(frozen=True)
 class Failure:
-    """`words` quote no log, and can be followed by `in container app`."""
+    """A failure that a log shows. `words` describe it without quoting the log, and can be followed by `in container app`."""
 
     code: str
     words: str
@@ -57,7 +57,10 @@ class Tally:
     def __init__(
         self, log: Sequence[DatedLine], container: Map, status: Map, *, topic: str = "", takes_words: bool = False
     ) -> None:
-        """Errors of telemetry count only if `topic` is about telemetry. `takes_words` also counts lines without a level."""
+        """Classify the lines of `log`. Telemetry errors count only if `topic` is about telemetry.
+
+        `takes_words` also counts lines without a level.
+        """
         self.log = log
         self._container = container
         self._status = status
@@ -95,7 +98,7 @@ class Tally:
         return share if share >= _ROUTE_SHARE else 0
 
     def find_rare(self, odd: Collection[DatedLine]) -> set[DatedLine]:
-        """Return those of the errors and warnings that good work outweighs."""
+        """Return the errors and warnings in `odd` that are rare compared with the successful work."""
         places = [at for at, line in enumerate(self.log) if line in odd]
         refusals = [at for at in self._client_errors if self._age(at) < 5 * _MINUTE and not self._is_detail(at)]
         rare = self._client_errors.intersection(places) if len(refusals) <= 2 * _OFTEN else set()
@@ -171,7 +174,7 @@ class Tally:
         return self._describe(f"the last {len(row)} requests were refused (status {status})", row)
 
     def _find_repeated_error(self, minutes: int) -> Failure | None:
-        """Find a program without good answers whose log is mostly one error."""
+        """Find a program that has no successful responses, and whose log is mostly one error."""
         # Words of failure alone are too weak for an alarm that nobody asked for. A TCP probe provokes them.
         is_probed = any("tcpSocket" in part(self._container, probe) for probe in PROBES)
         takes_words = self._takes_words and not is_probed
@@ -188,7 +191,7 @@ class Tally:
         return Failure("log-errors", f"one error came {len(alike)} times within {minutes} minutes", self._choose_errors(first))
 
     def _is_lasting(self, alike: Sequence[int]) -> bool:
-        """Tell whether an error still comes, and is more than one burst."""
+        """Return whether an error still occurs, and is more than one burst."""
         ages = [self._age(at) for at in alike]
         # All that is read of a busy program's log may be of its last few seconds.
         if alike[-1] - alike[0] >= _FLOOD_LINES and ages[-1] < _FLOOD_QUIET:
@@ -212,7 +215,7 @@ class Tally:
         return Failure("requests-failing", words, [*self._choose_errors(bad[0].position), self.log[bad[-1].position]])
 
     def _choose_errors(self, start: int) -> list[DatedLine]:
-        """Choose the errors that say most: the frequent ones, and of those the exceptions."""
+        """Choose the most informative error lines: the frequent errors, with exceptions first."""
         lines = {self.log[at].text: self.log[at] for at in self._own_errors}
         groups = group_errors([self.log[at].text for at in self._own_errors if at >= start], bool)
         frequent = [group.line for group in groups if 2 * group.count >= groups[0].count]
@@ -220,7 +223,7 @@ class Tally:
 
     @cached_property
     def _own_errors(self) -> list[int]:
-        """The errors that are no request, warning or mistake of a client."""
+        """The positions of the error lines that are not a request, a warning or a client's mistake."""
         return [
             at
             for at, (line, _) in enumerate(self.log)
@@ -239,7 +242,7 @@ class Tally:
 
     @cached_property
     def _client_errors(self) -> set[int]:
-        """A database's refusals of logins and statements, which are its status 4xx."""
+        """The positions of a database's refusals of logins and statements, which correspond to HTTP status 4xx."""
         found: set[int] = set()
         head = 0
         for at, (line, _) in enumerate(self.log):
@@ -274,7 +277,7 @@ def _list_since_failure(window: Sequence[Request]) -> list[Request]:
 
 
 def _has_recovered(window: Sequence[Request]) -> bool:
-    """Tell whether several more failures would have come by now, at the pace of the last ones."""
+    """Return whether the failures have stopped: at their last rate, several more would have occurred by now."""
     failed = [index for index, request in enumerate(window) if request.is_failed][-_OFTEN:]
     pace = (failed[-1] - failed[0]) / (len(failed) - 1) if len(failed) > 1 else 1
     return len(_list_since_failure(window)) >= _ENOUGH * pace

@@ -60,7 +60,7 @@ def is_refused_login(line: str) -> bool:
 
 
 def name_error(line: str) -> tuple[str, str, str] | None:
-    """Return code, words and advice for a well-known error."""
+    """Return the code, description and advice for a well-known error in the line, or None."""
     if is_refused_login(line):
         return None
     known = ((code, words, advice) for code, sign, words, advice in _SIGNS if re.search(sign, line[:_LONGEST], re.IGNORECASE))
@@ -73,5 +73,5 @@ def is_unanswered(line: str) -> bool:
 
 
 def is_telemetry(text: str) -> bool:
-    """Return whether a text is about traces or metrics, without which a program works."""
+    """Return whether a text is about traces or metrics, which a program does not need in order to work."""
     return bool(_TELEMETRY.search(text))

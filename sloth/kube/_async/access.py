@@ -1,4 +1,4 @@
-"""Who the server takes us for, and what we may do: reviews that the API answers at once.
+"""Asks the API server who the current user is, and what the user may do. The API responds to these reviews at once.
 
 Sources: kubernetes.io, "Authenticating" (API access to authentication information for a client; webhook token authentication);
 API reference, authorization.k8s.io/v1.
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 async def review(client: AsyncCore, group: str, kind: str, spec: Object, what: str) -> Object:
-    """Create a review: its status. Raises ApiError."""
+    """Create an authentication or authorization review, and return its status. Raises ApiError."""
     body = {"apiVersion": f"{group}.k8s.io/v1", "kind": kind, **({"spec": spec} if spec else {})}
     path = f"/apis/{group}.k8s.io/v1/{kind.lower()}s"
     found = await client.ask(Request("POST", path, (), {"Content-Type": JSON}, dumps(body), what))
@@ -44,7 +44,7 @@ async def token_review(client: AsyncCore, token: Secret | str, audiences: Sequen
 async def may(
     client: AsyncCore, verb: str, kind: str | Resource, namespace: str | None = None, *, name: str = "", subresource: str = ""
 ) -> bool:
-    """Whether this user may do that. `*`: with every kind. Raises ApiError."""
+    """Return whether this user may perform `verb` on `kind`, where `*` means every kind. Raises ApiError."""
     resource = Resource("", "v1", "*", "*", True) if kind == "*" else await client.resource(kind)
     place = client.place(resource, namespace)
     about = {
@@ -59,7 +59,7 @@ async def may(
 async def can_i(
     client: AsyncCore, verb: str, what: str | Resource, namespace: str | None = None, *, name: str = "", subresource: str = ""
 ) -> bool:
-    """The same, of a path such as `/metrics` too. Raises ApiError."""
+    """Return whether this user may perform `verb` on a kind, or on a path such as `/metrics`. Raises ApiError."""
     if isinstance(what, Resource) or not what.startswith("/"):
         return await may(client, verb, what, namespace, name=name, subresource=subresource)
     spec = {"nonResourceAttributes": {"verb": verb, "path": what}}
@@ -68,6 +68,6 @@ async def can_i(
 
 
 async def rights(client: AsyncCore, namespace: str) -> Rights:
-    """Everything that we may do in a namespace. Raises ApiError."""
+    """Return all permissions of this user in a namespace. Raises ApiError."""
     what = f"ask what I may do in {namespace}"
     return rights_of(await review(client, "authorization", "SelfSubjectRulesReview", {"namespace": namespace}, what))

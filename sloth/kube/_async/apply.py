@@ -1,4 +1,4 @@
-"""Carrying a plan out, stage by stage. The list of members grows before and shrinks after; deletions come last."""
+"""Applies a plan stage by stage. The apply set's member list is extended first and reduced afterwards; deletions come last."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Versions = dict[tuple[str, ...], str]  # an object in one resourceVersion -> the
 
 
 async def carry_out(client: AsyncCore, plan: Plan, chosen: ApplySet | None = None, *, force: bool = False) -> list[Entry]:
-    """Make the changes, and return the members. Raises ApiError, or ManyErrors of all objects of the stage that failed."""
+    """Apply the plan's changes, and return the set's members. Raises ApiError, or ManyErrors for a stage's failed objects."""
     client = client if client.plan else client.part_of(plan.digest)
     given = [each for each in plan.changes if each.object is not None]
     gone = [each for each in plan.changes if each.action == "delete"]
@@ -58,13 +58,13 @@ def _union(first: Sequence[Entry], second: Sequence[Entry]) -> list[Entry]:
 
 
 async def _write(client: AsyncCore, chosen: ApplySet, entries: Sequence[Entry], before: Sequence[Entry]) -> None:
-    """Write the list of members, unless it is there already."""
+    """Write the apply set's list of members, unless the list is unchanged."""
     if not before or sorted(entries) != sorted(before):
         await client.apply(parent(chosen.name, chosen.namespace, entries), force=True)
 
 
 async def _stage(client: AsyncCore, changes: Sequence[Change], plan: Plan, *, force: bool) -> list[Entry]:
-    """Apply these side by side, and wait until custom kinds are served."""
+    """Apply the changes of one stage in parallel, and wait until new custom kinds are served."""
     sent = [change for change in changes if not change.settled]
     seconds = plan.deletion_timeout or _TRIES * _EVERY
     await _clear(client, [change for change in sent if change.action == "recreate"], seconds)
@@ -100,7 +100,7 @@ def _follow_version(item: Object, versions: Versions) -> Object:
 
 
 async def take_over(client: AsyncCore, objects: Sequence[tuple[Resource, Object]], named: Collection[str] = ()) -> Versions:
-    """Make fields ours that other managers own, and change nothing else (`handover`). Raises ApiError."""
+    """Take the ownership of fields from other field managers, and change nothing else (see `handover`). Raises ApiError."""
     todo = list(objects)
     versions: Versions = {}
     for last in (*[False] * (_ATTEMPTS - 1), True):
@@ -125,7 +125,7 @@ async def take_over(client: AsyncCore, objects: Sequence[tuple[Resource, Object]
 
 
 async def _clear(client: AsyncCore, changes: Sequence[Change], seconds: float) -> None:
-    """Delete what is recreated, and wait until it is gone. Raises KubernetesError, ApiError."""
+    """Delete the objects that are to be recreated, and wait until they are gone. Raises KubernetesError, ApiError."""
     orphaning: dict[Entry, Object] = {}
     for change in changes:
         entry = change.entry
@@ -181,7 +181,7 @@ async def _delete_left_pods(client: AsyncCore, changes: Sequence[Change], second
 
 
 async def _wait_until_gone(client: AsyncCore, change: Change, entry: Entry, seconds: float) -> None:
-    """Wait for the end of a recreated object, or of one of its pods. Raises KubernetesError."""
+    """Wait until an object that is to be recreated, or one of its pods, is deleted. Raises KubernetesError."""
     for _ in range(max(1, round(seconds / _EVERY))):
         found = await optional(client, entry.resource, entry.name, entry.namespace)
         if found is None or found["metadata"].get("uid") != entry.uid:

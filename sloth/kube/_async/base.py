@@ -147,7 +147,7 @@ class AsyncBase:
         return found
 
     def _warn(self, text: str) -> None:
-        """Pass a warning on, each text once."""
+        """Pass a warning to `on_warning`, once for each text."""
         if self._on_warning and text not in self._warned:
             if len(self._warned) >= _REMEMBERED_WARNINGS:
                 self._warned.clear()

@@ -296,7 +296,7 @@ class AsyncCore(AsyncBase):
         return await self.ask(Request("DELETE", path, (), {"Content-Type": JSON}, dumps(body)))
 
     async def _whose(self, item: Object, namespace: str | None, kind: str | Resource = "") -> tuple[Resource, str, str]:
-        """Resource, namespace and name of an object."""
+        """Return the resource, namespace and name of an object."""
         if not isinstance(item.get("kind"), str) or not isinstance(item.get("apiVersion"), str):
             from sloth.errors import UsageError
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def delete_all(client: AsyncCore, targets: Sequence[Target], how: How = DEFAULT) -> list[Target]:
-    """Delete these side by side: those that existed, each with its uid.
+    """Delete the targets concurrently, and return the targets that existed, each with its uid.
 
     All are tried, then the refusals are raised: ApiError, or ManyErrors of several.
     """

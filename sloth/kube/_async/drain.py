@@ -34,7 +34,7 @@ _SLOW = 40  # looks, a second apart by default: more than the usual grace period
 
 
 async def cordon(client: AsyncCore, node: str, *, on: bool = True, dry_run: bool = False) -> bool:
-    """Mark a node unschedulable, or schedulable again: whether that changed anything. Raises ApiError.
+    """Mark a node as unschedulable or schedulable, and return whether the node changed. Raises ApiError.
 
     A change also removes the note that sloth held the node and a drain's label, which `kubectl uncordon` leaves behind.
     """
@@ -47,7 +47,7 @@ async def cordon(client: AsyncCore, node: str, *, on: bool = True, dry_run: bool
 
 
 async def hold(client: AsyncCore, node: str, why: str) -> bool:
-    """Cordon for a while, and note why: whether that changed anything. Raises ApiError.
+    """Cordon a node temporarily, annotate the node with the reason, and return whether the node changed. Raises ApiError.
 
     A node that somebody else has cordoned gets no note: it stays cordoned afterwards.
     """
@@ -60,7 +60,7 @@ async def hold(client: AsyncCore, node: str, why: str) -> bool:
 
 
 async def triage_node(client: AsyncCore, node: str, rules: Rules) -> Triage:
-    """The pods of a node, sorted. Raises KubernetesError if pods would be lost and the rules do not allow it, ApiError."""
+    """Classify the pods of a node for a drain. Raises KubernetesError if the rules forbid the loss of pods, or ApiError."""
     pods = await client.list("pods", "*", labels=rules.labels, fields=f"spec.nodeName={node}")
     resource = await client.resource("daemonsets")
     owners = sorted(daemon_sets(pods))
@@ -73,7 +73,7 @@ async def triage_node(client: AsyncCore, node: str, rules: Rules) -> Triage:
 
 
 async def drain_all(client: AsyncCore, nodes: Sequence[str], rules: Rules, say: Say = silent) -> list[tuple[str, Triage]]:
-    """Drain one node after the other. All are checked and cordoned first, so that no pod moves to the next of them."""
+    """Drain the nodes one by one. All nodes are checked and cordoned first, so that no pod moves to a node drained later."""
     for node in nodes:
         await client.get("nodes", node)
         await triage_node(client, node, rules)
@@ -84,7 +84,7 @@ async def drain_all(client: AsyncCore, nodes: Sequence[str], rules: Rules, say: 
 
 
 async def drain(client: AsyncCore, node: str, rules: Rules, say: Say = silent, refused: Say | None = None) -> Triage:
-    """Cordon a node, take it out of load balancers, evict its pods and wait for their end: what was evicted and what was left.
+    """Cordon a node, remove it from load balancers, evict its pods and wait. Return the evicted pods and the pods left.
 
     `say` gets what happens; `refused`, if given, gets the data that goes, the pods that hold it up, and their end.
 
@@ -132,7 +132,7 @@ async def _check_budgets(client: AsyncCore, wanted: Collection[str]) -> None:
 
 
 class AsyncEvictions:
-    """The pods of one node that are to be evicted."""
+    """Evicts the pods of one node and tracks their termination."""
 
     def __init__(self, client: AsyncCore, node: str, pods: Sequence[Object], rules: Rules, *, say: Say, refused: Say) -> None:
         self._client, self._node, self._rules, self._say, self._refused = client, node, rules, say, refused
@@ -143,7 +143,7 @@ class AsyncEvictions:
         self._looks: Counter[str] = Counter()  # at pods that were accepted and are still there
 
     async def carry_out(self) -> None:
-        """Ask, and ask again, until all pods ended; a dry run asks once. Raises KubernetesError, ApiError."""
+        """Request evictions until all pods have ended; a dry run requests them once. Raises KubernetesError, ApiError."""
         spent, asked_at = 0.0, -self._rules.again
         while self._left:
             if self._waiting and spent - asked_at >= self._rules.again:
@@ -167,7 +167,7 @@ class AsyncEvictions:
         return all(pod["metadata"]["uid"] not in self._waiting for pod in pods)
 
     async def delete(self, pods: Sequence[Object]) -> None:
-        """Delete these instead of evicting them: budgets do not apply to that. Raises ApiError."""
+        """Delete the pods instead of evicting them, which bypasses disruption budgets. Raises ApiError."""
         about = {"apiVersion": "v1", "kind": "DeleteOptions"}
         requests = [self._request("DELETE", pod, "", {**about, **self._options(pod)}) for pod in pods]
         for pod, request, answer in zip(pods, requests, await self._client.send_all(requests), strict=True):
@@ -177,7 +177,7 @@ class AsyncEvictions:
             self._waiting.pop(pod["metadata"]["uid"], None)
 
     async def _remaining_pods(self) -> dict[str, Object]:
-        """The node's pods by uid, after those that ended are off the list."""
+        """Stop tracking the pods that have ended, and return the node's current pods by uid."""
         pods = await self._client.list("pods", "*", fields=f"spec.nodeName={self._node}")
         remaining = {pod["metadata"]["uid"]: pod for pod in pods}
         for uid in [uid for uid in self._left if self._ended(remaining.get(uid))]:
@@ -250,7 +250,7 @@ class AsyncEvictions:
 
 
 async def held(client: AsyncCore, pods: Sequence[Object], refusals: Mapping[str, str]) -> list[Held]:
-    """Why these pods are still there. `said`: by uid, why the server does not evict them now. Raises ApiError."""
+    """Explain why each pod still exists. `refusals` maps a pod's uid to the reason for a refused eviction. Raises ApiError."""
     budgets = await budgets_of(client, pods)
     owners = await owners_of(client, pods)
     places = {each["metadata"]["namespace"] for own in budgets.values() for each in own}
@@ -266,7 +266,7 @@ async def held(client: AsyncCore, pods: Sequence[Object], refusals: Mapping[str,
 
 
 async def _list_workloads(client: AsyncCore, places: Sequence[str]) -> list[Object]:
-    """They only improve the hint of a failure, so a user need not have the right to list them."""
+    """List the workloads of the namespaces, or none on an API error. They only improve a hint, so permission is optional."""
     found: list[Object] = []
     try:
         for place in places:
@@ -278,7 +278,7 @@ async def _list_workloads(client: AsyncCore, places: Sequence[str]) -> list[Obje
 
 
 async def budgets_of(client: AsyncCore, pods: Sequence[Object]) -> dict[str, list[Object]]:
-    """By the pod's uid, the disruption budgets that select it. Raises ApiError."""
+    """Map each pod's uid to the disruption budgets that select the pod. Raises ApiError."""
     places = sorted({pod["metadata"]["namespace"] for pod in pods})
     remaining = {place: await client.list("poddisruptionbudgets", place) for place in places}
     return {
@@ -290,7 +290,7 @@ async def budgets_of(client: AsyncCore, pods: Sequence[Object]) -> dict[str, lis
 
 
 async def owners_of(client: AsyncCore, pods: Sequence[Object]) -> dict[str, str]:
-    """By the pod's uid, its owner in words, or "": `Deployment shop/web`, through the ReplicaSet between. Raises ApiError."""
+    """Map each pod's uid to its owner, such as `Deployment shop/web` (resolved via the ReplicaSet), or "". Raises ApiError."""
     sets = sorted({(p["metadata"]["namespace"], o["name"]) for p in pods if (o := controller(p)) and o["kind"] == "ReplicaSet"})
     resource = await client.resource("replicasets")
     items = await client.look_up((resource, place, name) for place, name in sets)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 async def events(
     client: AsyncCore, namespace: str | None = None, *, about: About | None = None, types: Collection[str] = ()
 ) -> list[Object]:
-    """Events, the latest last; only of these types (`Normal`, `Warning`) if any are given. Raises ApiError.
+    """List events, oldest first, optionally only those of the given `types` (`Normal`, `Warning`). Raises ApiError.
 
     Events about an object without a namespace may be in any namespace.
     """
@@ -29,7 +29,7 @@ async def events(
 async def events_of(
     client: AsyncCore, namespace: str | None, kind: str | Resource, name: str, *, uid: str = "", types: Collection[str] = ()
 ) -> list[Object]:
-    """Those of a namespace, or of one object by its kind and name. Raises UsageError, ApiError."""
+    """List the events of a namespace, or of one object given by kind and name. Raises UsageError, ApiError."""
     if bool(kind) != bool(name):
         raise UsageError(
             "kube/which-events", "the events of one object need its kind and its name", hint='events(kind="pod", name="web-0")'

@@ -1,4 +1,4 @@
-"""The last applies of a set, kept in the cluster beside the list of its members."""
+"""Stores the latest applies of an apply set in the cluster, beside the list of the set's members."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ async def recorded(
     force: bool = False,
     public: SelectPublic | None = None,
 ) -> list[Entry]:
-    """Carry the plan out as one more apply of the set; one that changes nothing is not kept. Raises what `carry_out` does."""
+    """Apply the plan and add it to the set's history, unless the plan changes nothing. Raises what `carry_out` raises."""
     client = client.part_of(note.digest or plan.digest)
     known = await history(client, chosen)
     if known and all(each.settled or each.action == "keep" for each in plan.changes):
@@ -50,7 +50,7 @@ async def recorded(
 
 
 async def _who(client: AsyncCore) -> str:
-    """The user, as the server knows us; empty if it does not tell (before Kubernetes 1.28)."""
+    """Return the client's user name on the server, or "" if the server does not report it (before Kubernetes 1.28)."""
     try:
         return (await who_am_i(client)).name
     except ApiError:
@@ -58,12 +58,12 @@ async def _who(client: AsyncCore) -> str:
 
 
 async def _forget(client: AsyncCore, parts: Sequence[Object]) -> None:
-    """The apply is complete, so an error here must not fail the apply. The next apply deletes what is left."""
+    """Delete the ConfigMaps of old applies. Errors must not fail the completed apply; the next apply deletes what is left."""
     for part in parts:
         with suppress(ApiError, ConnectError):
             await client.delete("configmaps", part["metadata"]["name"], part["metadata"]["namespace"])
 
 
 async def history(client: AsyncCore, chosen: ApplySet) -> list[Kept]:
-    """The applies that are kept, the last one first. Raises ApiError."""
+    """Return the stored applies of the set, newest first. Raises ApiError."""
     return kept_in(await client.list("configmaps", chosen.namespace, labels=selector(chosen), limit=0))

@@ -1,4 +1,4 @@
-"""Which kinds a server has: from the list of built-in ones, from memory, from a file, or by asking the server."""
+"""Finds the kinds that a server has, in the built-in list, in memory, in a cache file or through API discovery."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Folder: TypeAlias = Path | Callable[[], Path]
 
 
 class AsyncKinds:
-    """The kinds of one server. `cache` is a folder that keeps them between runs, or gives it."""
+    """The kinds of one server. `cache` is a directory that stores the kinds between runs, or a function that returns one."""
 
     def __init__(
         self, send_all: Callable[[Sequence[Request]], Awaitable[list[Answer]]], cache: Folder | None, connection: Connection
@@ -31,7 +31,7 @@ class AsyncKinds:
         self._found: Found | None = None
 
     async def find(self, name: str) -> Resource:
-        """The kind of that name. Raises UsageError: the server has none."""
+        """Return the kind with the given name. Raises UsageError if the server has no such kind."""
         found = match(BUILTIN, name)
         if found:
             return found
@@ -48,7 +48,7 @@ class AsyncKinds:
         return preferred(each for each in await self.all() if name in each.categories)
 
     async def all(self, *, fresh: bool = False) -> tuple[Resource, ...]:
-        """Every kind. With `fresh` the server is asked; two short answers say that nothing has changed."""
+        """Return all kinds. `fresh` queries the server, which takes only two short responses if nothing has changed."""
         file = self._file()
         found = self._found or (file.load() if file else None)
         if found is None or fresh:
@@ -68,7 +68,7 @@ class AsyncKinds:
         return KindsFile(Path(folder), self._connection.cluster_id())
 
     async def _discover(self, before: Found | None = None) -> Found:
-        """Ask the server. `before`: what it said last, with the tags by which it knows whether that is still so."""
+        """Query the server's kinds. `before` is the previous result, whose tags let the server report that it is current."""
         from sloth.kube import discovery
 
         requests = discovery.roots(before)

@@ -1,4 +1,4 @@
-"""Which logs are meant: of a pod, of all pods of a workload or service, or of those with some labels."""
+"""Selects the logs to read: of one pod, of all pods of a workload or service, or of the pods with given labels."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def sources(client: AsyncCore, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Source]:
-    """The logs of a pod (`web-0`), of all pods of a workload or service (`deploy/web`), or of those with these labels.
+    """Return the log sources of a pod (`web-0`), of a workload or service (`deploy/web`), or of the pods with `labels`.
 
     Raises UsageError, KubernetesError (it has no pods), ApiError.
     """

@@ -1,4 +1,4 @@
-"""`client.maintenance`: the single steps of work on nodes, for programs that order them themselves."""
+"""`client.maintenance`: the individual steps of node maintenance, for programs that sequence the steps themselves."""
 
 from __future__ import annotations
 

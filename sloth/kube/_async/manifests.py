@@ -1,4 +1,4 @@
-"""`client.manifests`: whole sets of objects, compared with the cluster, applied in stages, pruned, and kept to go back to."""
+"""`client.manifests`: compares sets of objects with the cluster, applies them in stages, prunes and rolls back."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class AsyncManifests:
-    """The apply engine for sets of objects: plan, apply in stages, prune, keep a history."""
+    """Applies sets of objects: plans the changes, applies them in stages, prunes, and keeps a history."""
 
     def __init__(self, client: AsyncCore) -> None:
         self._client = client

@@ -1,4 +1,4 @@
-"""Evicts the replicas of a workload in turn: the next goes when the successor of the last is Ready."""
+"""Evicts the replicas of a workload gradually: the next pod is evicted when the previous pod's replacement is Ready."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class _Evictions(Protocol):
 
 @dataclass
 class _Workload:
-    """A controller with several replicas, and its serving pods that are still to go."""
+    """A controller with several replicas, and its serving pods that still have to be evicted."""
 
     uid: str
     title: str
@@ -38,7 +38,7 @@ class _Workload:
 async def evict_in_turn(
     client: AsyncCore, node: str, pods: Sequence[Object], rules: Rules, evictions: _Evictions, *, say: Say
 ) -> None:
-    """Evict those of the node's `pods` that have serving replicas to keep. Raises KubernetesError, ApiError.
+    """Gradually evict the `pods` whose workloads must keep serving replicas. Raises KubernetesError, ApiError.
 
     A workload whose eviction the server refuses is left to the rest of the drain: its disruption budget sets the pace.
     """
@@ -57,7 +57,7 @@ async def evict_in_turn(
 
 
 def _take_due(node: str, workload: _Workload, replicas: Replicas, rules: Rules, say: Say) -> list[Object]:
-    """Take the pods that may go now off the workload's list. Raises KubernetesError."""
+    """Remove the pods that may be evicted now from the workload's list, and return them. Raises KubernetesError."""
     serving = {pod["metadata"]["uid"] for pod in replicas.serving}
     left = [pod for pod in workload.pods if pod["metadata"]["uid"] in serving]
     spare = replicas.count_spare(workload.waited, rules.seconds)

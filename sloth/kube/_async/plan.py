@@ -1,4 +1,4 @@
-"""What applying manifests would change: compared with the cluster, and tried by dry runs where the answer is not plain."""
+"""Plans an apply: compares manifests with the cluster, and uses dry runs where the comparison is not conclusive."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ async def make_plan(
     take_over: Sequence[str] = (),
     try_new: bool = False,
 ) -> Plan:
-    """Compare with the cluster. If the server refuses objects, all of them are reported, each with its line.
+    """Compare the manifests with the cluster, and return the plan. All rejected objects are reported, each with its line.
 
     `at_once`: the plan is carried out right away. Then there are no dry runs if everything in it is new: nothing that exists
     could be left half-changed. `take_over`: managers whose fields become ours, and go if the manifests do not have them
@@ -109,7 +109,7 @@ async def _try_in_new_namespaces(client: AsyncCore, works: Sequence[Work]) -> No
 
 
 async def _resource(client: AsyncCore, each: Manifest, coming: Mapping[tuple[str, str], bool]) -> Resource | None:
-    """The kind; None if these manifests define it. Raises UsageError: unknown kind."""
+    """Return the manifest's kind, or None if these manifests define the kind. Raises UsageError if the kind is unknown."""
     try:
         return await client.resource(each.kind)
     except UsageError:
@@ -119,7 +119,7 @@ async def _resource(client: AsyncCore, each: Manifest, coming: Mapping[tuple[str
 
 
 async def read_live(client: AsyncCore, targets: Sequence[tuple[Resource, str, str]]) -> list[Object | None]:
-    """Objects by (resource, namespace, name), None for each that does not exist. Raises ApiError.
+    """Read objects by (resource, namespace, name). None stands for an object that does not exist. Raises ApiError.
 
     For many of one kind and namespace one page of a list is read; what is not on it, or may not be listed, is read by name.
     """
@@ -134,7 +134,7 @@ async def read_live(client: AsyncCore, targets: Sequence[tuple[Resource, str, st
 
 
 async def optional(client: AsyncCore, kind: str | Resource, name: str, namespace: str | None = None) -> Object | None:
-    """An object, or None if it does not exist. Raises ApiError for anything else."""
+    """Return an object, or None if the object does not exist. Raises ApiError for any other failure."""
     try:
         return await client.get(kind, name, namespace)
     except ApiError as error:
@@ -146,7 +146,7 @@ async def optional(client: AsyncCore, kind: str | Resource, name: str, namespace
 async def _leaving(
     client: AsyncCore, chosen: ApplySet | None, now: set[tuple[str, str, str, str]]
 ) -> tuple[list[Entry], list[Change]]:
-    """The set as it was, and the objects that leave it."""
+    """Return the previous members of the apply set, and the changes for the objects that leave the set."""
     if chosen is None:
         return [], []
     before = members(await optional(client, "configmaps", chosen.name, chosen.namespace))
@@ -156,7 +156,7 @@ async def _leaving(
 async def _pruned(
     client: AsyncCore, before: Sequence[Entry], now: set[tuple[str, str, str, str]], chosen: ApplySet
 ) -> list[Change]:
-    """Former members, last stages first: only objects that still belong to the set, and none that asks to be kept."""
+    """Plan the deletion of former members that still belong to the set, last stage first. Protected objects are kept."""
     found = []
     label = set_id(chosen.name, chosen.namespace)
     for entry in sorted((each for each in before if each.key not in now), key=lambda each: -stage(each.kind)):
@@ -175,7 +175,7 @@ async def _pruned(
 
 
 async def _try_all(client: AsyncCore, works: Sequence[Work], *, force: bool, recreate: bool) -> None:
-    """A dry run of each, side by side. Raises what make_plan does, of all that are refused."""
+    """Dry-run all objects concurrently. Raises the errors of `make_plan`, for all rejected objects together."""
     failed: list[SlothError] = []
     again: list[Work] = []
     redefined = set()
@@ -210,7 +210,7 @@ async def _find_recreation_losses(client: AsyncCore, work: Work) -> tuple[Loss, 
 
 
 async def _results(client: AsyncCore, works: Sequence[Work], *, force: bool) -> list[Object | ApiError]:
-    """What the server makes of each, or why it refuses. Fields that become ours first are no conflict, and go with us."""
+    """Return each object's dry-run result or error. Fields that are taken over cause no conflict and follow the manifest."""
     found = await _applied(client, works, force=force)
     forced = []
     for at, (work, each) in enumerate(zip(works, found, strict=True)):
@@ -231,7 +231,7 @@ async def _results(client: AsyncCore, works: Sequence[Work], *, force: bool) -> 
 
 
 async def apply_object(client: AsyncCore, item: Object, *, force: bool, dry_run: bool = False) -> Object:
-    """Server-side apply, forced if all conflicts give way. Raises ApiError."""
+    """Apply an object server-side, and force the apply if all conflicting fields may be taken over. Raises ApiError."""
     try:
         return await client.apply(item, force=force, dry_run=dry_run)
     except ApiError as error:
@@ -249,7 +249,7 @@ async def _applied(client: AsyncCore, works: Sequence[Work], *, force: bool) -> 
 
 
 async def _patched(client: AsyncCore, wanted: Sequence[tuple[Work, Object]]) -> list[Object | ApiError]:
-    """What the server makes of these objects, defaults and all, if they were so."""
+    """Dry-run a patch to each wanted object, and return the server's results, including defaults."""
     requests = [
         patch(client.manager, work.resource, work.live, item, dry_run=True)
         for work, item in wanted
@@ -259,7 +259,7 @@ async def _patched(client: AsyncCore, wanted: Sequence[tuple[Work, Object]]) -> 
 
 
 async def _find_leftovers(client: AsyncCore, works: Sequence[Work]) -> None:
-    """Fields that the manifests do not have, and that stay because people set them with other tools: the plan mentions them."""
+    """Find the fields that the manifests lack but that stay because other tools set them. The plan mentions these fields."""
     wanted = []
     for work in works:
         if work.live and work.after:
@@ -273,7 +273,7 @@ async def _find_leftovers(client: AsyncCore, works: Sequence[Work]) -> None:
 
 
 async def _try_as_new(client: AsyncCore, works: Sequence[Work]) -> list[SlothError]:
-    """Whether the server would create these, tried under other names: what is deleted must come back."""
+    """Dry-run the creation of the objects under other names, and return the errors. A deleted object must be creatable."""
     requests = [twin(work, client.manager) for work in works if work.resource]
     found = await outcomes([partial(client.ask, request) for request in requests], ApiError)
     for work, created in zip(works, found, strict=True):

@@ -1,4 +1,4 @@
-"""Which pod and container a stream goes into, and the request for it."""
+"""Selects the pod and container for a stream, and builds the stream's request."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def prepare_exec(client: AsyncCore, what: str, namespace: str | None, wanted: ExecOptions) -> Upgrade:
-    """The request of an exec or attach. `what`: a pod's name, or `deploy/web`. Raises ApiError, KubernetesError."""
+    """Build the request for an exec or attach. `what` is a pod's name or `deploy/web`. Raises ApiError, KubernetesError."""
     name, container = what.removeprefix("pod/").removeprefix("pods/"), wanted.container
     if "/" in name or not container:
         pod = await find_pod(client, what, namespace)
@@ -27,7 +27,7 @@ async def prepare_exec(client: AsyncCore, what: str, namespace: str | None, want
 
 
 async def port_request(client: AsyncCore, pod: str, number: int, namespace: str | None) -> Upgrade:
-    """The request of one connection to a port of a pod. Raises ApiError."""
+    """Build the request for one connection to a port of a pod. Raises ApiError."""
     pods, place = await _place(client, namespace, pod)
     return pod_requests.port_request(pods, place, pod, number)
 
@@ -41,7 +41,7 @@ async def _place(client: AsyncCore, namespace: str | None, name: str) -> tuple[R
 
 
 async def find_pod(client: AsyncCore, what: str, namespace: str | None) -> Object:
-    """The pod: by its name, or the best of a workload's or service's (`deploy/web`). Raises ApiError, KubernetesError."""
+    """Return the named pod, or the best pod of a workload or service (`deploy/web`). Raises ApiError, KubernetesError."""
     kind, _, name = what.rpartition("/")
     resource = await client.resource(kind or "pods")
     found: Object = await client.get(resource, name, namespace)
@@ -57,7 +57,7 @@ async def find_pod(client: AsyncCore, what: str, namespace: str | None) -> Objec
 
 
 async def targets(client: AsyncCore, what: str, namespace: str | None, ports: list[str]) -> tuple[str, list[int]]:
-    """The pod's name, and the numbers of its ports. Raises ApiError, KubernetesError."""
+    """Return the name of the pod to forward to, and the numbers of its ports. Raises ApiError, KubernetesError."""
     pod = await find_pod(client, what, namespace)
     kind, _, name = what.rpartition("/")
     item = pod

@@ -144,7 +144,7 @@ class AsyncRollout:
         return True
 
     async def workload(self, kind: str | Resource, name: str, namespace: str | None = None) -> tuple[Resource, Object]:
-        """Read the object. Returns its kind and itself. Raises UsageError if the kind has no rollouts, ApiError.
+        """Read a workload, and return its kind and the object. Raises UsageError if the kind has no rollouts, or ApiError.
 
         >>> resource, item = await client.rollout.workload("deploy", "web")
         >>> resource.kind, item["metadata"]["name"]

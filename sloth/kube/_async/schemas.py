@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def check_all(client: AsyncCore, manifests: Sequence[Manifest], cache: SchemaCache | None = None) -> Checked:
-    """Check every object. Only schemas and kinds are asked for. Raises ApiError."""
+    """Validate every manifest. Only schemas and kinds are requested from the server. Raises ApiError."""
     served = await fetch(client, [str(each.object["apiVersion"]) for each in manifests], cache)
     schemas = {**(served or {}), **coming(manifests)}  # what comes with this very apply is what counts
     listed = () if all(each.kind in schemas for each in manifests) else await client.resources(fresh=False)

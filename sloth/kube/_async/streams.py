@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class AsyncStreams(AsyncCore):
-    """What `AsyncClient` has of streams. A pod is named by its name, or by what owns it: `deploy/web`, `svc/web`."""
+    """The stream methods of `AsyncClient`. A pod is given by its name or by its owner: `deploy/web`, `svc/web`."""
 
     async def exec(
         self, pod: str, command: Sequence[str], namespace: str | None = None, *, container: str = "", stdin: Source | None = None
@@ -62,7 +62,7 @@ class AsyncStreams(AsyncCore):
     async def attach(
         self, pod: str, namespace: str | None = None, *, container: str = "", stdin: bool = False, tty: bool = False
     ) -> AsyncProcess:
-        """Attach to a container's main process: its output from now on. `stdin` and `tty` must match its spec.
+        """Attach to a container's main process and read its new output. `stdin` and `tty` must match the container's spec.
 
         >>> process = await client.attach("web-0")
         >>> await process.close()
@@ -92,7 +92,7 @@ class AsyncStreams(AsyncCore):
         follow: bool = False,
         progress: Progress | None = None,
     ) -> Copied:
-        """A file or folder of a container to this machine, as `Client.copy_from` does it.
+        """Copy a file or directory from a container to this machine, like `Client.copy_from`.
 
         >>> (await client.copy_from("web-0", f"{folder}/page.html", "copy.html")).files
         1

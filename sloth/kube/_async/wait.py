@@ -1,4 +1,4 @@
-"""Waiting until objects are ready, meet a condition, or are deleted. `seconds` always counts the pauses between looks."""
+"""Waits until objects are ready, meet a condition, or are deleted. `seconds` always counts the pauses between polls."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def wait(
     seconds: float = 300.0,
     every: float = EVERY,
 ) -> list[Object]:
-    """Wait until it is so of all of them: the objects as they are then; those that are gone are left out.
+    """Wait until all named objects meet `until`, and return their current state. Deleted objects are left out.
 
     Raises KubernetesError with the state of each that is not, ApiError.
     """
@@ -47,7 +47,7 @@ async def wait(
 
 
 async def wait_many(client: AsyncCore, targets: Sequence[Place], until: Until, seconds: float, every: float) -> list[Object]:
-    """The same for objects of any kinds and namespaces."""
+    """Wait like `wait`, for objects of any kinds and namespaces."""
     if until == "delete":
         existing = await client.look_up(targets)
         gone = [Target(*each, item["metadata"]["uid"]) for each, item in zip(targets, existing, strict=True) if item]
@@ -73,7 +73,7 @@ async def until_so(client: AsyncCore, targets: Sequence[Place], until: Until, se
 
 
 async def wait_current(client: AsyncCore, targets: Sequence[Place], seconds: float) -> list[Object]:
-    """Wait until all are ready by the rules of kstatus, and return them; a failed one ends it at once.
+    """Wait until all targets are ready by the rules of kstatus, and return them. A failed object ends the wait at once.
 
     Raises KubernetesError with the state of each that is not, and its pods; ApiError.
     """
@@ -106,7 +106,7 @@ async def _lines(client: AsyncCore, states: Sequence[tuple[Place, Health, Object
 
 
 async def unready(client: AsyncCore, item: Object) -> list[str]:
-    """Why a workload is not ready: its pods that are not, a line each. Nothing for other kinds. Raises ApiError."""
+    """Return one line for each pod of a workload that is not ready, or no lines for other kinds. Raises ApiError."""
     selector = (item.get("spec") or {}).get("selector")
     if item.get("kind") not in _KINDS or not selector:
         return []
@@ -117,7 +117,7 @@ async def unready(client: AsyncCore, item: Object) -> list[str]:
 
 
 async def wait_gone(client: AsyncCore, targets: Sequence[Target], seconds: float, every: float = EVERY) -> None:
-    """Wait until these are deleted; another object of the same name does not count.
+    """Wait until the targets are deleted. A new object with the same name is ignored.
 
     Raises KubernetesError that says what holds each that is left, ApiError.
     """

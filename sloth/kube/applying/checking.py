@@ -1,4 +1,4 @@
-"""All manifests against all schemas, and what is found as text with file, line and column."""
+"""Validates manifests against schemas, and formats the findings with file, line and column."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.kube.resource import Resource
 
 @dataclass(frozen=True, slots=True)
 class Checked:
-    """`findings`: a line each. `unknown`: objects whose kind has no schema, so that only the server can check them."""
+    """The result of a validation: one line per finding, and the `unknown` objects, which only the server can check."""
 
     findings: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
@@ -30,7 +30,7 @@ def coming(manifests: Sequence[Manifest]) -> Schemas:
 
 
 def checked(manifests: Sequence[Manifest], schemas: Schemas, listed: Sequence[Resource]) -> Checked:
-    """Check every object. `listed`: the kinds that the server has, for objects without a schema."""
+    """Validate every manifest against its schema. `listed` holds the server's kinds, for objects without a schema."""
     findings: list[str] = []
     unknown: list[str] = []
     for each in manifests:
@@ -46,13 +46,13 @@ def checked(manifests: Sequence[Manifest], schemas: Schemas, listed: Sequence[Re
 
 
 def _dotted(path: Sequence[str | int]) -> str:
-    """`spec.containers[0].image: `, as the server writes it."""
+    """Format a field path as a message prefix in the server's notation: `spec.containers[0].image: `."""
     text = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path).lstrip(".")
     return f"{text}: " if text else ""
 
 
 def _no_kind(each: Manifest, listed: Sequence[Resource]) -> str:
-    """That there is no such kind, and what is likely meant: the same kind elsewhere, or another way to write it."""
+    """Describe an unknown kind, and suggest the same kind in another API version, or a similar spelling."""
     version, kind = str(each.object["apiVersion"]), str(each.object["kind"])
     elsewhere = sorted({other.api_version for other in listed if other.kind == kind})
     if elsewhere:

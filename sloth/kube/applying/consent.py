@@ -1,4 +1,4 @@
-"""The losses of a plan, and the consent that a recreation needs for them."""
+"""Finds the data that a plan destroys, and requires consent before a recreation destroys data."""
 
 from __future__ import annotations
 

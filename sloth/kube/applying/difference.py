@@ -1,4 +1,4 @@
-"""What an apply would change, field by field, without what the server itself keeps, and without secret values."""
+"""Computes what an apply would change, field by field, without server-managed fields and without secret values."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _KEYS = ("name", "containerPort", "mountPath", "type", "port", "ip", "key")
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One field that differs: its path, and both values as text; empty where there is none."""
+    """One field that differs: its path, and both values as text. A missing value is empty."""
 
     path: str
     before: str
@@ -33,7 +33,7 @@ class Field:
 
 
 def is_secret(item: Object) -> bool:
-    """Whether its values are nobody's to see."""
+    """Return whether the object is a Secret, whose values must never be shown."""
     return item.get("kind") == "Secret" and item.get("apiVersion") == "v1"
 
 
@@ -43,7 +43,7 @@ def holds_copy(annotation: str) -> bool:
 
 
 def difference(live: Object | None, wanted: Object) -> tuple[Field, ...]:
-    """Every leaf that differs. Values of a Secret are told apart by whether they differ only.
+    """Return every leaf field that differs. The values of a Secret are masked, so only the fact that they differ shows.
 
     kubectl's note of what it applied last goes with the first apply of ours, and is no change that anybody asked for.
     """
@@ -57,18 +57,18 @@ def difference(live: Object | None, wanted: Object) -> tuple[Field, ...]:
 
 
 def _is_note(path: str) -> bool:
-    """Only an annotation: a container of that name would else be hidden from a plan."""
+    """Return whether the path is kubectl's last-applied annotation. A container with that name must not be hidden."""
     return path.startswith(_ANNOTATION) and _NOTE in path
 
 
 def _noted(item: Object) -> Object:
-    """With annotations, if there are none: each is shown by itself then, and the note repeats the values of a Secret."""
+    """Strip server fields and add empty annotations, so each is diffed alone: last-applied repeats a Secret's values."""
     found = _bare(item)
     return {**found, "metadata": {**found["metadata"], "annotations": found["metadata"].get("annotations") or {}}}
 
 
 def fingerprint(live: Object | None, wanted: Object) -> str:
-    """SHA-256 of which object it is and what would change in it; hidden values too, so a Secret's is not for other eyes."""
+    """Return a SHA-256 of the object's uid and its changes. Hidden values are included, so never show a Secret's hash."""
     from sloth.kube.wire import dumps
 
     fields = () if wanted is live else _fields(_bare(live) if live else {}, _bare(wanted), "", False)
@@ -96,7 +96,7 @@ def _fields(before: Any, after: Any, path: str, secret: bool) -> Iterator[Field]
 
 
 def find_list_key(before: list[Any], after: list[Any]) -> str:
-    """A field by which the items of both lists are told apart, so that one more item is not shown as all of them changed."""
+    """Return a field that identifies the items of both lists, so that one added item does not show all items as changed."""
     both = [*before, *after]
     if not all(isinstance(each, dict) for each in both):
         return ""

@@ -1,4 +1,4 @@
-"""Where in its YAML a field stands: paths as the API server writes them, looked up in the parsed text.
+"""Finds the line and column of a field in parsed YAML, from a field path as the API server writes it.
 
 The server names fields in three ways: `spec.containers[0].image` (validation), `.spec.containers[name="app"].image`
 (server-side apply) and `data[some.key]` (maps); all of them are read here.
@@ -19,13 +19,13 @@ _PAIR = re.compile(r"""([A-Za-z0-9_-]+)=("(?:[^"\\]|\\.)*"|'[^']*'|[^,\]]+)""")
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """The item of a list whose fields are these (`[name="app"]`)."""
+    """Selects the item of a list that has the given field values (`[name="app"]`)."""
 
     pairs: tuple[tuple[str, str], ...]
 
 
 def steps(path: str) -> tuple[Step, ...]:
-    """A path as steps; what cannot be read ends it, so that the place is at least near."""
+    """Split a field path into steps. Parsing stops at an unreadable part, so that the position found is at least near."""
     found: list[Step] = []
     at = 0
     while at < len(path):
@@ -45,7 +45,7 @@ def steps(path: str) -> tuple[Step, ...]:
 
 
 def _inside(text: str) -> Step:
-    """What stands between brackets."""
+    """Parse the text between brackets as an index, an item selector or a key."""
     if text.isdigit():
         return int(text)
     pairs = tuple((key, _plain(value)) for key, value in _PAIR.findall(text))
@@ -60,7 +60,7 @@ def _plain(text: str) -> str:
 
 
 def locate(node: Any, path: Sequence[Step]) -> tuple[int, int]:
-    """Line and column, from 1, of the deepest part of the path that the YAML node has: the key of a field, an item of a list."""
+    """Return the 1-based line and column of the deepest key or list item of `path` that exists in the YAML node."""
     mark = node.start_mark
     for step in path:
         inner = _inner(node, step)
@@ -71,7 +71,7 @@ def locate(node: Any, path: Sequence[Step]) -> tuple[int, int]:
 
 
 def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
-    """Where the part stands, and its own node."""
+    """Return the position and the YAML node of the child that `step` selects, or None."""
     if node.id == "mapping" and not isinstance(step, Choice):
         return next(((key.start_mark, value) for key, value in node.value if key.value == str(step)), None)
     if node.id != "sequence":
@@ -89,7 +89,7 @@ def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
 
 
 def twice(node: Any) -> tuple[str, int, int] | None:
-    """A key that a mapping has twice, with line and column. Parsers take the last in silence; the server never sees the first."""
+    """Return a duplicate mapping key with its line and column. Parsers silently keep the last, so the server never sees both."""
     todo = [node]
     while todo:
         each = todo.pop()
@@ -103,7 +103,7 @@ def twice(node: Any) -> tuple[str, int, int] | None:
 
 
 def _again(node: Any) -> tuple[str, int, int] | None:
-    """The first key that is there already."""
+    """Return the first repeated key of one mapping, with its line and column, or None."""
     keys = [key.value for key, _ in node.value if key.id == "scalar"]
     if len(set(keys)) == len(keys):
         return None

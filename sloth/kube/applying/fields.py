@@ -1,4 +1,4 @@
-"""Arithmetic with sets of fields as `metadata.managedFields` writes them.
+"""Implements set operations on the field sets of `metadata.managedFields`.
 
 The form is FieldsV1 of kubernetes-sigs/structured-merge-diff: `f:` a field, `k:` an item of a list by its keys, `v:` a value of a
 set; nothing in it: a leaf; `.`: the thing itself is owned, beside what is in it.
@@ -29,7 +29,7 @@ def union(sets: Iterable[Fields]) -> dict[str, Any]:
 
 
 def common(one: Fields, other: Fields) -> dict[str, Any]:
-    """The fields that are in both."""
+    """Return the fields that are in both field sets."""
     found = {}
     for step, inner in one.items():
         theirs = other.get(step)
@@ -42,7 +42,7 @@ def common(one: Fields, other: Fields) -> dict[str, Any]:
 
 
 def without(value: Any, gone: Fields, kept: Fields) -> Any:
-    """The value less the fields in `gone` that are not in `kept`, as the server takes them away."""
+    """Return `value` without the fields that are in `gone` but not in `kept`, as the server would remove them."""
     if isinstance(value, dict):
         found = dict(value)
         for step, inner in gone.items():
@@ -64,7 +64,7 @@ def without(value: Any, gone: Fields, kept: Fields) -> Any:
 
 
 def extract(value: Any, fields: Fields) -> Any:
-    """The part of a value that these fields cover, as client-go's `Extract` functions give it."""
+    """Return the part of `value` that `fields` covers, like the `Extract` functions of client-go."""
     if not fields or not isinstance(value, dict | list):
         return value
     if isinstance(value, dict):
@@ -73,7 +73,7 @@ def extract(value: Any, fields: Fields) -> Any:
 
 
 def _extract_item(item: Any, step: str, fields: Fields) -> Any:
-    """An item of a list keeps its keys, also those that the server has filled in."""
+    """Extract `fields` from a list item. The item keeps its keys, including the keys that the server filled in."""
     return {**json.loads(step[2:]), **extract(item, fields)} if step.startswith("k:") else item
 
 
@@ -91,7 +91,7 @@ def _is(step: str, item: Any, *, loose: bool = False) -> bool:
 
 
 def minus(one: Fields, other: Fields) -> dict[str, Any]:
-    """The fields of one that are not in the other."""
+    """Return the fields of `one` that are not in `other`."""
     found = {}
     for step, inner in one.items():
         theirs = other.get(step)
@@ -105,7 +105,7 @@ def minus(one: Fields, other: Fields) -> dict[str, Any]:
 
 
 def noted(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
-    """Of these fields those that a former manifest (`note`) had, and that are still as it said.
+    """Return the `fields` that the previously applied manifest (`note`) set and that still have the values it set.
 
     What the manifest of today has no more is taken with all that is in it, defaults too.
     """
@@ -125,14 +125,14 @@ def noted(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
 
 
 def value_at(value: Any, steps: Iterable[str]) -> Any:
-    """Where the steps lead; None if nowhere."""
+    """Return the value at the path `steps`, or None if the path does not exist."""
     for step in steps:
         value = _part(value, step)
     return None if value is _NONE else value
 
 
 def _part(value: Any, step: str, *, loose: bool = False) -> Any:
-    """Where a step leads; `loose`: a manifest may leave a key to its default."""
+    """Return the part of `value` that `step` selects. With `loose`, a manifest may omit a list key that has a default."""
     if isinstance(value, dict) and step.startswith("f:"):
         return value.get(step[2:], _NONE)
     if isinstance(value, list):
@@ -141,7 +141,7 @@ def _part(value: Any, step: str, *, loose: bool = False) -> Any:
 
 
 def _holds(was: Any, current: Any) -> bool:
-    """Whether all that was said is so; there may be more."""
+    """Return whether `current` contains all values of `was`. `current` may have additional fields."""
     if isinstance(was, dict) and isinstance(current, dict):
         return all(_holds(value, current.get(key, _NONE)) for key, value in was.items())
     if isinstance(was, list) and isinstance(current, list):

@@ -1,4 +1,4 @@
-"""Objects that others made: their fields become ours before we apply, so that what leaves the manifest leaves the object too.
+"""Takes over fields from other field managers before an apply, so that a field removed from a manifest leaves the object.
 
 A field that another manager owns stays when we stop to apply it. What `kubectl apply` sets client-side is owned so, and
 `kubectl apply --server-side` therefore moves that ownership to itself; this is the same rule (kubectl, pkg/cmd/apply/apply.go,
@@ -30,13 +30,13 @@ _OWNER = re.compile(r'conflict with "((?:[^"\\]|\\.)*)"(?: with subresource "([^
 
 
 def entries(item: Object) -> list[Object]:
-    """`metadata.managedFields`, but for those of subresources."""
+    """Return the entries of `metadata.managedFields`, except the entries for subresources."""
     found = (item.get("metadata") or {}).get("managedFields") or ()
     return [each for each in found if not each.get("subresource")]
 
 
 def former(live: Object, item: Object, manager: str, named: Collection[str] = ()) -> list[Object]:
-    """The entries, or parts of them, whose fields become ours when we apply this item."""
+    """Return the `managedFields` entries, or parts of entries, whose fields `manager` takes over when it applies `item`."""
     note, stale = _note(live), stale_fields(live, item)
     foreign = [each for each in entries(live) if not _ours(each, manager) and not _by_hand(each)]
     if any(common(each.get("fieldsV1") or {}, stale) for each in foreign):
@@ -94,7 +94,7 @@ def _by_hand(entry: Object) -> bool:
 
 
 def _note(live: Object) -> Any:
-    """What `kubectl apply` sent last, as it noted it; None without it, or if it is of another version of the API."""
+    """Return the manifest in kubectl's last-applied annotation, or None if it is missing or has another API version."""
     try:
         found = json.loads(((live.get("metadata") or {}).get("annotations") or {})[LAST_APPLIED])
     except (KeyError, ValueError):
@@ -107,14 +107,14 @@ def _ours(entry: Object, manager: str) -> bool:
 
 
 def _client_side(entry: Object) -> bool:
-    """Whoever wrote the note, whatever its name was then."""
+    """Return whether the entry comes from a client-side apply: it wrote the last-applied annotation, under any manager name."""
     meta = (entry.get("fieldsV1") or {}).get("f:metadata") or {}
     written = f"f:{LAST_APPLIED}" in (meta.get("f:annotations") or {})
     return entry.get("operation") == "Update" and (written or entry.get("manager") == _CLIENT_SIDE)
 
 
 def _less(listed: Iterable[Object], going: Sequence[Object]) -> list[Object]:
-    """Entries without what goes from them; those that have nothing left are none."""
+    """Return the `listed` entries without the fields in `going`. Entries with no fields left are dropped."""
     parts = {_key(each): each.get("fieldsV1") or {} for each in going}
     rest = [{**each, "fieldsV1": minus(each.get("fieldsV1") or {}, parts.get(_key(each), {}))} for each in listed]
     return [each for each in rest if each["fieldsV1"]]
@@ -125,7 +125,7 @@ def _key(entry: Object) -> tuple[Any, ...]:
 
 
 def moved(live: Object, item: Object, manager: str, named: Collection[str] = ()) -> list[Object] | None:
-    """`managedFields` after that; None if there is nothing to move."""
+    """Return `managedFields` as they are after the takeover, or None if there is nothing to take over."""
     going = former(live, item, manager, named)
     if not going:
         return None
@@ -138,7 +138,7 @@ def moved(live: Object, item: Object, manager: str, named: Collection[str] = ())
 
 
 def left(live: Object, after: Object, going: Sequence[Object]) -> Object:
-    """The object as the dry run gave it, less what only these entries own."""
+    """Return the dry-run result `after` without the fields that only the entries in `going` own."""
     rest = _less(after["metadata"].get("managedFields") or (), going)
     kept = union(each["fieldsV1"] for each in rest)
     gone = union(each.get("fieldsV1") or {} for each in going if each.get("apiVersion") == live.get("apiVersion"))
@@ -147,7 +147,7 @@ def left(live: Object, after: Object, going: Sequence[Object]) -> Object:
 
 
 def staying(live: Object, after: Object, manager: str, going: Sequence[Object] = ()) -> list[Object]:
-    """Entries with fields that the manifest has not, and that stay since people's tools set them. For `left`.
+    """Return the entries whose fields are not in the manifest but stay because a manual tool set them. Input for `left`.
 
     Where we applied the object before, only what we have just stopped to apply counts: of the rest was told then.
     """
@@ -164,18 +164,18 @@ def staying(live: Object, after: Object, manager: str, going: Sequence[Object] =
 
 
 def others(error: ApiError, going: Sequence[Object]) -> list[Cause]:
-    """The conflicts with fields that do not become ours first."""
+    """Return the conflicts on fields that are not taken over before the apply."""
     return [cause for cause in error.causes if not any(_with(cause, each) for each in going)]
 
 
 def only_own_updates(error: ApiError, manager: str) -> bool:
-    """Whether all conflicts are with what sloth's other verbs have set (`scale`, `set image`): that gives way to an apply."""
+    """Return whether all conflicts are with sloth's other subcommands (`scale`, `set image`), which an apply may override."""
     owners = [_OWNER.match(cause.message) for cause in error.causes]
     return error.code == "kube/owned" and all(owner and owner[3] and owner[1] in (manager, "sloth") for owner in owners)
 
 
 def _with(cause: Cause, entry: Object) -> bool:
-    """Whether it is a conflict with this entry, in a field that goes from it."""
+    """Return whether `cause` is a conflict with `entry` on a field that is taken over from the entry."""
     owner = _OWNER.match(cause.message)
     if not owner or owner[2]:
         return False
@@ -184,7 +184,7 @@ def _with(cause: Cause, entry: Object) -> bool:
 
 
 def patch(manager: str, resource: Resource, live: Object, wanted: Object, *, dry_run: bool = False) -> Request:
-    """A JSON patch that makes one of the other; what the server keeps itself is left out."""
+    """Build a JSON patch request that turns `live` into `wanted`. Server-managed fields are left out."""
     changes = [
         *_changes(live, wanted, "", ("apiVersion", "kind", "metadata", "status")),
         *_changes(live["metadata"], wanted["metadata"], "/metadata", ("managedFields", "generation", "resourceVersion")),
@@ -220,5 +220,5 @@ def _patch(manager: str, resource: Resource, live: Object, changes: list[Object]
 
 
 def ownership(manager: str, resource: Resource, live: Object, owners: list[Object]) -> Request:
-    """The request that changes who owns which fields, and nothing else."""
+    """Build the request that changes only the ownership of fields."""
     return _patch(manager, resource, live, [{"op": "replace", "path": "/metadata/managedFields", "value": owners}], dry_run=False)

@@ -1,4 +1,4 @@
-"""The last five applies of a set, kept beside its inventory, so that one of them can be had again.
+"""Stores the last five applies of an apply set beside its inventory, so that the set can be rolled back.
 
 Each is a ConfigMap `SET.apply-N` (with further ones where the objects do not fit into one): the objects as they were sent,
 compressed. Values of Secrets are taken out of them and kept sealed with sloth's key: whoever may read the
@@ -38,7 +38,7 @@ SelectPublic: TypeAlias = Callable[[Sequence[Object]], list[Object]]  # returns 
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """What is told of one apply. `when` is UTC, ISO 8601; `done` false: it did not come to its end."""
+    """The summary of one apply. `when` is UTC in ISO 8601. `done` is false if the apply did not finish."""
 
     when: str = ""
     by: str = ""
@@ -62,7 +62,7 @@ class Kept:
 
 
 def counted(note: Note, plan: Plan) -> Note:
-    """The note with what the plan creates, changes and deletes."""
+    """Return `note` with the numbers of objects that the plan creates, changes and deletes."""
     count = Counter(each.action for each in plan.changes)
     objects = sum(each.object is not None for each in plan.changes)
     changed = count["change"] + count["recreate"]
@@ -74,7 +74,7 @@ def _about(chosen: ApplySet, number: int) -> str:
 
 
 def pieces(chosen: ApplySet, number: int, plan: Plan, seal: Seal, note: Note, *, public: SelectPublic | None) -> list[Object]:
-    """The ConfigMaps of one apply. Without `public`, it is sealed as a whole only if a credential is seen outside a Secret."""
+    """Build the ConfigMaps of one apply. Without `public`, all is sealed only if a credential is found outside a Secret."""
     pairs = [(each.object, each.where) for each in plan.changes if each.object is not None]
     taken = values([item for item, _ in pairs])
     sealed = base64.b64encode(closed(taken, seal, _about(chosen, number))).decode() if taken else ""
@@ -127,17 +127,17 @@ def _split(chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_seale
 
 
 def noted(part: Object, note: Note) -> Object:
-    """The first ConfigMap of an apply with its note."""
+    """Return the first ConfigMap of an apply with the apply's summary as an annotation."""
     return {**part, "metadata": {**part["metadata"], "annotations": {_NOTE: json.dumps(asdict(note))}}}
 
 
 def selector(chosen: ApplySet) -> str:
-    """The label selector of what is kept of a set."""
+    """Return the label selector for the ConfigMaps that store the history of a set."""
     return f"{_OF}={set_id(chosen.name, chosen.namespace)}"
 
 
 def kept_in(items: Iterable[Object]) -> list[Kept]:
-    """The applies that these ConfigMaps keep, the last one first."""
+    """Return the applies stored in the given ConfigMaps, newest first."""
     found: dict[int, list[Object]] = {}
     for item in items:
         number = (item["metadata"].get("labels") or {}).get(_NUMBER, "")
@@ -158,7 +158,7 @@ def _kept(number: int, parts: list[Object]) -> Kept:
 
 
 def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept:
-    """The apply of that number, or the last complete one before the latest. Raises UsageError."""
+    """Return the apply with `number`, or for 0 the last complete apply before the latest. Raises UsageError."""
     for each in known if number else known[1:]:
         if each.number == number or (not number and each.note.done):
             return each
@@ -173,14 +173,14 @@ def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept
 
 
 def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
-    """What was applied then. Raises KubernetesError: damaged (`kube/history-damaged`), or sealed with another key."""
+    """Return the manifests of a stored apply. Raises KubernetesError: damaged (`kube/history-damaged`) or another seal key."""
     bare_ones, where, sealed = _unpack(kept, chosen, seal)
     taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
     return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]
 
 
 def public_objects(kept: Kept, chosen: ApplySet, seal: Seal | None = None) -> list[Object]:
-    """The same without the values of Secrets. Raises KubernetesError (`kube/history-damaged`).
+    """Return the objects of a stored apply without the values of Secrets. Raises KubernetesError (`kube/history-damaged`).
 
     Of an apply that is sealed as a whole, this is only the readable selection, unless `seal` opens the apply.
     """

@@ -1,4 +1,4 @@
-"""What an apply set consists of: a ConfigMap that lists its members, labelled so that other tools see them too.
+"""Defines the inventory of an apply set: a ConfigMap that lists the members, labelled so that other tools recognize it.
 
 Labels and annotations are those of KEP-3659 (ApplySet): the parent has the id and the kinds of its members, each member
 `part-of`.
@@ -20,7 +20,7 @@ KEEP = "sloth.dev/keep"
 
 @dataclass(frozen=True, slots=True, order=True)
 class Entry:
-    """One member. `uid` tells it from a later object of the same name; empty while it was not applied yet."""
+    """One member of an apply set. `uid` distinguishes it from a later object of the same name, and is empty until applied."""
 
     group: str
     version: str
@@ -31,7 +31,7 @@ class Entry:
 
     @property
     def key(self) -> tuple[str, str, str, str]:
-        """What makes it the same member, in whatever version."""
+        """The identity of the member, regardless of its API version."""
         return self.group, self.kind, self.namespace, self.name
 
     @property
@@ -41,7 +41,7 @@ class Entry:
 
 
 def asks_to_be_kept(item: Object) -> bool:
-    """Whether pruning leaves it: by sloth's annotation, or by Helm's (helm/helm, pkg/action/resource_policy.go)."""
+    """Return whether sloth's or Helm's annotation exempts the object from pruning (helm/helm, pkg/action/resource_policy.go)."""
     annotations = item["metadata"].get("annotations") or {}
     return annotations.get(KEEP) == "true" or annotations.get("helm.sh/resource-policy", "").strip().lower() == "keep"
 
@@ -53,7 +53,7 @@ def set_id(name: str, namespace: str) -> str:
 
 
 def parent(name: str, namespace: str, entries: Iterable[Entry]) -> Object:
-    """The ConfigMap that says so."""
+    """Build the parent ConfigMap that lists the members of an apply set."""
     listed = sorted(entries)
     kinds = sorted({f"{each.kind}.{each.group}".rstrip(".") for each in listed})
     others = sorted({each.namespace for each in listed} - {namespace, ""})
@@ -75,7 +75,7 @@ def parent(name: str, namespace: str, entries: Iterable[Entry]) -> Object:
 
 
 def members(found: Object | None) -> list[Entry]:
-    """The entries of such a ConfigMap. None that cannot be read: then nothing is pruned."""
+    """Return the entries of an inventory ConfigMap. An unreadable inventory yields no entries, so that nothing is pruned."""
     try:
         listed = json.loads(((found or {}).get("data") or {}).get("members", "[]"))
         known = [each.name for each in fields(Entry)]

@@ -1,4 +1,4 @@
-"""Reading many objects with few requests: a page of a list for many of one kind and namespace."""
+"""Reads many objects with few requests: one page of a list serves many objects of the same kind and namespace."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Target: TypeAlias = tuple[Resource, str, str]  # namespace, name
 
 
 def groups(targets: Sequence[Target]) -> list[tuple[tuple[Resource, str], list[int]]]:
-    """Positions of the objects that are worth a list: many of one kind and namespace."""
+    """Group the positions of the targets by kind and namespace, and return the groups large enough for a list request."""
     found: dict[tuple[Resource, str], list[int]] = {}
     for at, (resource, namespace, _) in enumerate(targets):
         found.setdefault((resource, namespace), []).append(at)
@@ -27,7 +27,7 @@ def page_request(resource: Resource, namespace: str) -> Request:
 
 
 def on_page(targets: Sequence[Target], positions: Sequence[int], resource: Resource, answer: Answer) -> dict[int, Object | None]:
-    """What the page tells of these: objects, and that there is none if it is the whole list. Nothing if it was refused."""
+    """Return the targets found on the page by position; absent ones are None if the list is complete. Empty if refused."""
     if answer.status >= 400:
         return {}  # who may not list may still read by name
     listing = loads(answer.body)

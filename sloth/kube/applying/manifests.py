@@ -1,4 +1,4 @@
-"""Manifests: YAML or JSON of several documents, Lists taken apart, each object with where it came from."""
+"""Parses multi-document YAML or JSON into manifests, expands Lists, and records where each object came from."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Manifest:
     node: Any = field(default=None, repr=False, compare=False)
 
     def place(self, path: Iterable[Step] = ()) -> str:
-        """File, line and column of a field, or of the nearest thing around it that is there."""
+        """Return the file, line and column of a field, or of its nearest parent that exists."""
         if self.node is None:
             return self.where
         line, column = locate(self.node, tuple(path))
@@ -35,7 +35,7 @@ class Manifest:
 
     @property
     def kind(self) -> str:
-        """`apps/v1/Deployment`."""
+        """The API version and kind, such as `apps/v1/Deployment`."""
         return f"{self.object['apiVersion']}/{self.object['kind']}"
 
     @property
@@ -50,7 +50,7 @@ class Manifest:
 
 
 def read(texts: Iterable[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
-    """All objects of named texts, in their order. Raises UsageError: no YAML, no object, no name, one twice, too large."""
+    """Parse the named texts in order. Raises UsageError for invalid YAML, non-objects, missing names, duplicates, excess size."""
     budget = Budget()
     found = [manifest for name, text in texts for manifest in _documents(name, text, budget)]
     seen: dict[tuple[str, str, str], Manifest] = {}
@@ -69,12 +69,12 @@ def read(texts: Iterable[tuple[str, bytes]], *, need_names: bool = True) -> list
 
 
 def as_new(item: Object) -> Object:
-    """A copy without what ties it to a stored object, so that what `get` printed can be created."""
+    """Return a copy without the metadata of a stored object, so that the output of `get` can be created."""
     return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _OF_STORED}}
 
 
 def for_apply(manifest: Manifest) -> Manifest:
-    """Without nulls, as `kubectl apply` sends it: the server would store `cpu:` as "0". An apply has no `managedFields`.
+    """Remove `managedFields`, and nulls as `kubectl apply` does, because the server would store `cpu:` as "0".
 
     Raises UsageError for a file of SOPS.
     """
@@ -85,7 +85,7 @@ def for_apply(manifest: Manifest) -> Manifest:
 
 
 def _refuse_encrypted(manifest: Manifest) -> None:
-    """Custom kinds pass, since an operator may decrypt them."""
+    """Raise UsageError if the manifest is encrypted with SOPS. Custom kinds pass, because an operator may decrypt them."""
     item = manifest.object
     version = str(item.get("apiVersion"))
     is_custom = "." in version and ".k8s.io/" not in version
@@ -147,7 +147,7 @@ def _objects(document: Any, where: str, node: Any) -> Iterable[Manifest]:
 
 
 def _items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]:
-    """What a `List` or a `ConfigMapList` holds. Items need not say what they are (apimachinery, unstructured/helpers.go)."""
+    """Yield the items of a `List` or `ConfigMapList`. Items may omit their kind (apimachinery, unstructured/helpers.go)."""
     items = listing["items"] or []
     if not isinstance(items, list):
         raise _no(where, "`items` is not a list")

@@ -1,4 +1,4 @@
-"""What applying a set of manifests would do, as data: a change for each object, in the order in which they are made."""
+"""Defines the plan of an apply as data: one change for each object, in the order in which the changes are made."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _STAGES = (
 
 @dataclass(frozen=True, slots=True)
 class ApplySet:
-    """A named apply set: its ConfigMap, what of it may be deleted. `prune` false: nothing."""
+    """A named apply set: its ConfigMap's name and namespace, and what may be pruned. Without `prune`, nothing is deleted."""
 
     name: str
     namespace: str
@@ -33,7 +33,7 @@ class ApplySet:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """One object and what becomes of it. `predicted`: its kind or namespace is only made by this very apply.
+    """The planned change to one object. `predicted`: the object's kind or namespace is created by this same apply.
 
     `settled`: the object and its owners are as they would be afterwards, so nothing needs to be sent. `why`: the fields for which
     it is recreated. `mark`: tells whether it is still what was compared (`fingerprint`).
@@ -60,13 +60,13 @@ class Change:
 
     @property
     def stage(self) -> int:
-        """Its turn."""
+        """The number of the stage in which the change is made."""
         return stage(self.entry.kind)
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """All changes, in the order in which they are made; `before` is the set as it was, `take_over` whose fields become ours."""
+    """All changes in order. `before` lists the set's previous members, `take_over` the managers whose fields are taken over."""
 
     changes: tuple[Change, ...]
     before: tuple[Entry, ...] = ()
@@ -81,7 +81,7 @@ class Plan:
 
     @property
     def digest(self) -> str:
-        """SHA-256 of what would be sent and deleted, without values of Secrets, which could be guessed by it."""
+        """The SHA-256 of what would be sent and deleted. Values of Secrets are left out, since the hash could reveal them."""
         parts = [
             [each.action, *each.entry.key, each.object and bare(each.object), [[x.path, x.before, x.after] for x in each.fields]]
             for each in self.changes
@@ -90,12 +90,12 @@ class Plan:
 
 
 def stage(kind: str) -> int:
-    """Namespaces and custom kinds, then what others refer to, then the rest."""
+    """Return the stage of a kind: namespaces and CRDs come first, then kinds that other objects refer to, then the rest."""
     return next((at for at, kinds in enumerate(_STAGES) if kind in kinds), len(_STAGES))
 
 
 def entry_of(item: Object, live: Object | None = None) -> Entry:
-    """The member that an object is."""
+    """Return the inventory entry for an object."""
     group, _, version = item["apiVersion"].rpartition("/")
     meta = item["metadata"]
     uid = str(((live or {}).get("metadata") or {}).get("uid", ""))

@@ -1,4 +1,4 @@
-"""What `client.manifests` is given, and the plan that it gives."""
+"""Defines the inputs that `client.manifests` accepts, and the plan that it returns."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Proposal:
 
 
 def read_all(given: Iterable[Given]) -> list[Manifest]:
-    """Manifests of all that was given, those that were read already last. Raises UsageError: no YAML, no object, one twice."""
+    """Parse all inputs; already parsed manifests come last. Raises UsageError for invalid YAML, non-objects and duplicates."""
     texts: list[tuple[str, bytes]] = []
     made: list[Manifest] = []
     for number, argument in enumerate(given, 1):
@@ -65,7 +65,7 @@ def read_all(given: Iterable[Given]) -> list[Manifest]:
 
 
 def _is_file_name(text: str) -> bool:
-    """A manifest has `kind: ` or `{` in it."""
+    """Return whether the text is a file name rather than a manifest, which would contain `kind: ` or `{`."""
     return bool(text) and not any(mark in text for mark in ("\n", ": ", "{"))
 
 

@@ -1,4 +1,4 @@
-"""Reconciling RBAC objects: what a manifest grants is added, and what else the cluster has stays unless it is to be removed.
+"""Reconciles RBAC objects: adds what a manifest grants, and keeps the cluster's extra grants unless asked to remove them.
 
 The rules are those of k8s.io/component-helpers, auth/rbac/reconciliation and auth/rbac/validation.
 """
@@ -32,7 +32,7 @@ def reconcile_role(live: Object, wanted: Object, *, remove_extra: bool) -> Objec
 
 
 def reconcile_binding(live: Object, wanted: Object, *, remove_extra: bool) -> Object:
-    """The binding with the wanted subjects; the manifest itself if it names another role."""
+    """Return the binding with the wanted subjects, or `wanted` itself if it refers to another role."""
     role = {"apiGroup": GROUP, **{key: value for key, value in (wanted.get("roleRef") or {}).items() if value}}
     if live.get("roleRef") != role:
         return wanted
@@ -42,7 +42,7 @@ def reconcile_binding(live: Object, wanted: Object, *, remove_extra: bool) -> Ob
 
 
 def _with_defaults(subject: Object) -> Object:
-    """As the server stores it."""
+    """Return the subject with its defaults, as the server stores it."""
     group = {} if subject.get("kind") == "ServiceAccount" else {"apiGroup": GROUP}
     return {**group, **{key: value for key, value in subject.items() if value}}
 
@@ -53,7 +53,7 @@ def _merge(old: list[Object], wanted: list[Object], *, remove_extra: bool) -> li
 
 
 def _with_metadata(live: Object, wanted: Object) -> Object:
-    """With the labels and annotations of both; those in the cluster win."""
+    """Return `live` with the labels and annotations of both objects. The values in the cluster take precedence."""
     meta = dict(live["metadata"])
     for field in ("labels", "annotations"):
         if wanted["metadata"].get(field):

@@ -1,4 +1,4 @@
-"""Objects without what nobody may read: values of Secrets taken out, to be kept sealed, and put back.
+"""Removes the values of Secrets from objects, so that the values can be stored encrypted and restored later.
 
 A Secret without its values keeps the names of them, so that a record of it still says what it has.
 """
@@ -21,19 +21,19 @@ _COPIES = "copies"
 
 
 class Seal(Protocol):
-    """What encrypts. `about` is authenticated with it: sealed for one thing, it opens for no other."""
+    """Encrypts and decrypts data. `about` is authenticated too, so data sealed for one purpose opens for no other."""
 
     def close(self, plain: bytes, about: str) -> bytes:
-        """Encrypted. Raises CredentialsError."""
+        """Encrypt `plain`. Raises CredentialsError."""
         ...
 
     def open(self, sealed: bytes, about: str) -> bytes:
-        """What was encrypted. Raises KubernetesError (`kube/sealed`), CredentialsError."""
+        """Decrypt `sealed`. Raises KubernetesError (`kube/sealed`), CredentialsError."""
         ...
 
 
 def bare(item: Object) -> Object:
-    """The object; a Secret with `***` in place of each value."""
+    """Return a Secret with `***` in place of each value. Other objects are returned unchanged."""
     if not is_secret(item):
         return item
     masked = {key: dict.fromkeys(item[key], HIDDEN) for key in _VALUES if isinstance(item.get(key), dict)}
@@ -50,7 +50,7 @@ def _find_copies(secret: Object) -> dict[str, str]:
 
 
 def values(items: Sequence[Object]) -> dict[str, Any]:
-    """What `bare` takes out, by the object's position."""
+    """Return the values of the Secrets that masking removes, keyed by each object's position in `items`."""
     return {str(at): _take_values(item) for at, item in enumerate(items) if is_secret(item)}
 
 
@@ -63,7 +63,7 @@ def _take_values(secret: Object) -> dict[str, Any]:
 
 
 def whole(items: Sequence[Object], taken: dict[str, Any]) -> list[Object]:
-    """The objects as they were."""
+    """Return the objects with the extracted Secret values in `taken` put back."""
     found = []
     for at, item in enumerate(items):
         back = dict(taken.get(str(at), {}))
@@ -79,12 +79,12 @@ def whole(items: Sequence[Object], taken: dict[str, Any]) -> list[Object]:
 
 
 def closed(what: Any, seal: Seal, about: str) -> bytes:
-    """Anything of JSON, sealed."""
+    """Serialize a value as JSON and encrypt the result."""
     return seal.close(dumps(what), about)
 
 
 def opened(sealed: bytes, seal: Seal, about: str) -> dict[str, Any]:
-    """The same again. Raises KubernetesError (`kube/sealed`)."""
+    """Decrypt and parse a sealed JSON mapping. Raises KubernetesError (`kube/sealed`)."""
     try:
         found = msgspec.json.decode(seal.open(sealed, about))
     except msgspec.DecodeError:

@@ -1,4 +1,4 @@
-"""What the server refuses of a manifest, told with file, line and column; and which refusals only a new object would overcome."""
+"""Reports the server's rejections of a manifest with file, line and column, and detects those that need a recreation."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _INTERRUPTIONS = {
 
 
 def located(error: ApiError, manifest: Manifest) -> ApiError:
-    """The same refusal, its findings with the lines of the manifest that they are about."""
+    """Return a copy of the API error in which each finding has its position in the manifest."""
     findings = [(cause.field, redact(_brief(cause))) for cause in error.causes]
     if all(field in ("", "patch") for field, _ in findings):  # the refusal of a patch names the fields only in its text
         findings = [(one or two, "unknown field") for one, two in dict.fromkeys(_UNKNOWN.findall(error.detail))] or findings
@@ -62,7 +62,7 @@ def located(error: ApiError, manifest: Manifest) -> ApiError:
 
 
 def _brief(cause: Cause) -> str:
-    """Without the value, which is long, or a Secret's: `Invalid value: …: field is immutable`."""
+    """Return a cause's message without the value, which may be long or secret: `Invalid value: …: field is immutable`."""
     if cause.reason == "FieldManagerConflict":
         return cause.message.replace("conflict with", "owned by")
     if cause.message.startswith(("Invalid value: ", "Duplicate value: ")):
@@ -72,7 +72,7 @@ def _brief(cause: Cause) -> str:
 
 
 def immutable_fields(error: ApiError) -> list[Cause]:
-    """The causes that say that a field is immutable; none unless all of them do."""
+    """Return the error's causes if all of them report an immutable field, otherwise an empty list."""
     if error.status != 422:
         return []
     found = [cause for cause in error.causes if _IMMUTABLE.search(cause.message)]
@@ -80,7 +80,7 @@ def immutable_fields(error: ApiError) -> list[Cause]:
 
 
 def reasons(causes: Sequence[Cause]) -> tuple[str, ...]:
-    """Which fields, in a line each."""
+    """Format each cause as one line with the field and its problem."""
     return tuple(dict.fromkeys(f"{cause.field}: {_brief(cause)}" for cause in causes))
 
 
@@ -98,7 +98,7 @@ def describe_interruption(kind: str) -> str:
 def immutable(
     manifest: Manifest, live: Object, causes: Sequence[Cause], losses: Sequence[Loss], *, possible: bool
 ) -> KubernetesError:
-    """The failure, with the fields, the values that differ, and what `--recreate` would interrupt and destroy."""
+    """Build the error for immutable fields, with the differing values and what `--recreate` would interrupt and destroy."""
     kind = str(manifest.object["kind"])
     lines = []
     places = []
@@ -136,7 +136,7 @@ def _list_claim_templates(item: Object) -> dict[str, Object]:
 
 
 def _describe_claims(live: Object, wanted: Object) -> list[str]:
-    """Say that a StatefulSet's changed template is only for new claims."""
+    """Return lines that explain that a StatefulSet's changed volume claim template applies only to new PVCs."""
     before, after = _list_claim_templates(live), _list_claim_templates(wanted)
     # The server adds defaults, so only the manifest's own fields are compared.
     changed = [

@@ -1,4 +1,4 @@
-"""A plan as a file: what `diff --out` saves, and `apply FILE` holds against the cluster before it does anything.
+"""Defines the plan file that `diff --out` saves and that `apply FILE` compares with the cluster before it changes anything.
 
 The file is no programme: applying it plans again from the objects in it, and goes on only if the result is the same. Its digest
 tells damage and edits apart from what was saved; it keeps nobody out. Values of Secrets are in it sealed.
@@ -32,7 +32,7 @@ _NEW = "make a new plan with `sloth kube diff --out`"
 
 @dataclass(frozen=True, slots=True)
 class Saved:
-    """What was planned, for which cluster (its id), and how. `digest` names the plan."""
+    """A saved plan: its changes, its options and the id of its cluster. `digest` identifies the plan."""
 
     cluster: str
     changes: tuple[Change, ...]
@@ -55,7 +55,7 @@ class Saved:
 
 
 def save(saved: Saved, seal: Seal) -> tuple[bytes, str]:
-    """The text of the file, and the plan's digest. Raises CredentialsError if a Secret is in it and there is no key."""
+    """Return the text of the plan file and the plan's digest. Raises CredentialsError if a Secret needs a missing key."""
     items = [each.object for each in saved.changes if each.object is not None]
     hidden = {
         "values": values(items),
@@ -94,7 +94,7 @@ def _digest(content: dict[str, Any]) -> str:
 
 
 def load(text: bytes, seal: Seal, name: str, cluster: str) -> Saved:
-    """The plan of a file. Raises ConfigError (not to be trusted), KubernetesError (another cluster, or sealed elsewhere)."""
+    """Parse a plan file. Raises ConfigError (invalid or edited file), KubernetesError (another cluster or another key)."""
     content = _content(text, name)
     if content.get("cluster") != cluster:
         raise KubernetesError(
@@ -169,7 +169,7 @@ def _with(change: Change, item: dict[str, Any]) -> Change:
 
 
 def still(saved: Saved, plan: Plan, name: str) -> None:
-    """Raise KubernetesError (`kube/plan-stale`) if the cluster is not any more what the plan was made for."""
+    """Raise KubernetesError (`kube/plan-stale`) if the cluster has changed since the plan was saved."""
     moved = list(_moved(saved, plan))
     if moved:
         raise KubernetesError(
@@ -182,7 +182,7 @@ def still(saved: Saved, plan: Plan, name: str) -> None:
 
 
 def _moved(saved: Saved, plan: Plan) -> Iterator[str]:
-    """What is another thing now, in a line each."""
+    """Yield one line for each difference between the saved plan and the current plan."""
     old, new = ({each.entry.key: each for each in changes} for changes in (saved.changes, plan.changes))
     for key in dict.fromkeys((*old, *new)):
         _, kind, namespace, name = key
@@ -206,7 +206,7 @@ def _list_new_losses(was: Change, now: Change) -> list[Loss]:
 
 
 def _fields_moved(was: Change, now: Change) -> str:
-    """The fields that have other values than when the plan was made, or came to differ, or do not differ any more."""
+    """Describe the fields whose values changed since the plan was saved, that differ only now, or that no longer differ."""
     before, after = ({each.path: each.redact() for each in fields} for fields in (was.fields, now.fields))
     words = []
     for path in dict.fromkeys((*before, *after)):

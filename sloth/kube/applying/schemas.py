@@ -1,4 +1,4 @@
-"""The schemas of kinds, as the server publishes them (OpenAPI v3): fetched once for each version of a document, then kept.
+"""Handles the OpenAPI v3 schemas that the server publishes. Each version of a document is fetched once and then cached.
 
 `/openapi/v3` lists a document for each group version with a hash in its address; a document of that hash never changes
 (kubernetes.io, "The Kubernetes API", OpenAPI V3). Descriptions are most of a document and are not kept.
@@ -22,11 +22,11 @@ class SchemaCache(Protocol):
     """Where documents are kept between runs, by their hash."""
 
     def load(self, digest: str) -> dict[str, Any] | None:
-        """What was kept, if anything."""
+        """Return the cached schemas for `digest`, or None."""
         ...
 
     def save(self, digest: str, schemas: dict[str, Any]) -> None:
-        """Keep it."""
+        """Cache the schemas under `digest`."""
         ...
 
 
@@ -38,7 +38,7 @@ class Schema:
     others: Mapping[str, Any]
 
     def resolved(self, schema: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Without references: what is said beside one counts too."""
+        """Return `schema` with its references resolved. Keywords beside a reference are kept."""
         for _ in range(8):  # a reference leads to a schema, which may be a mere reference itself
             parts = [schema, *(each for each in schema.get("allOf") or () if "$ref" in each)]
             names = [str(part["$ref"]).removeprefix(_REF) for part in parts if "$ref" in part]
@@ -54,7 +54,7 @@ Schemas = dict[str, Schema]
 
 
 def document_requests(listing: Object, api_versions: Iterable[str]) -> list[tuple[str, Request]]:
-    """The request for the document of each of these group versions that the server has, with its hash if that is one."""
+    """Return the hash (empty if invalid) and the request for the schema document of each group version that the server has."""
     paths = listing.get("paths") or {}
     found = []
     for each in sorted(set(api_versions)):
@@ -73,7 +73,7 @@ def _path(api_version: str) -> str:
 
 
 def trimmed(schemas: Mapping[str, Any]) -> dict[str, Any]:
-    """Without descriptions; a field of that name stays."""
+    """Return the schemas without their descriptions. A property named `description` is kept."""
 
     def schema(value: Any) -> Any:
         if isinstance(value, list):
@@ -101,7 +101,7 @@ def kinds_of(schemas: dict[str, Any]) -> Schemas:
 
 
 def defined(item: Object) -> Schemas:
-    """The schemas that a CustomResourceDefinition brings itself, for objects that come with it."""
+    """Return the schemas that a CustomResourceDefinition defines, for objects that are applied together with the definition."""
     spec = item.get("spec") or {}
     kind = (spec.get("names") or {}).get("kind", "")
     return {

@@ -1,4 +1,4 @@
-"""Schemas kept in files between runs, by their hash: clusters of one version share them. What cannot be read counts as none."""
+"""Caches schemas in files by their hash, so clusters of one version share them. An unreadable file counts as a cache miss."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from sloth.files.folders import private
 
 
 class SchemasFile:
-    """One file for each document below `folder`."""
+    """A schema cache with one file for each document in the directory `folder`."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
     def load(self, digest: str) -> dict[str, Any] | None:
-        """What was kept, if anything."""
+        """Return the cached schemas for `digest`, or None."""
         try:
             return msgspec.msgpack.decode((self._folder / f"{digest}.msgpack").read_bytes(), type=dict[str, Any])
         except (OSError, msgspec.DecodeError, msgspec.ValidationError):
             return None
 
     def save(self, digest: str, schemas: dict[str, Any]) -> None:
-        """Keep it. A cache that cannot be written is no failure."""
+        """Cache the schemas under `digest`. Write errors are ignored."""
         with contextlib.suppress(OSError):
             private(self._folder)
             replace_file(self._folder / f"{digest}.msgpack", msgspec.msgpack.encode(schemas))

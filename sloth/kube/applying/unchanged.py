@@ -1,4 +1,4 @@
-"""Whether an apply would change nothing, proved from the object alone, so that the server need not be asked.
+"""Proves from the live object alone that an apply would change nothing, so that no request to the server is needed.
 
 The server records which fields each manager applied (`metadata.managedFields`, in the form FieldsV1 of
 kubernetes-sigs/structured-merge-diff: `f:` a field, `k:` an item of a list by its keys, `v:` a value of a set, `.` the thing
@@ -19,7 +19,7 @@ _NONE = object()
 
 
 def unchanged(item: Object, live: Object, manager: str) -> bool:
-    """Whether `manager` applied just this, and it still is so."""
+    """Return whether `manager` last applied exactly `item`, and the live object still has these values."""
     meta = live.get("metadata") or {}
     entries = [
         each
@@ -36,7 +36,7 @@ def unchanged(item: Object, live: Object, manager: str) -> bool:
 
 
 def _proved(value: Any, owned: Any, live: Any) -> bool:
-    """Whether `owned` is all of `value` and nothing else, and `live` has the same."""
+    """Return whether `owned` covers exactly the fields of `value`, and `live` has the same values."""
     if not isinstance(owned, Mapping):
         return False
     if not owned:
@@ -52,7 +52,7 @@ def _proved(value: Any, owned: Any, live: Any) -> bool:
 
 
 def _item_proved(part: str, value: list[Any], owned: Any, live: list[Any]) -> bool:
-    """The same for the item of a list that has these keys, or for a value of a set."""
+    """Return whether the list item or set value that `part` selects is owned and has the same value in `live`."""
     try:
         wanted = json.loads(part[2:])
     except ValueError:
@@ -68,7 +68,7 @@ def _item_proved(part: str, value: list[Any], owned: Any, live: list[Any]) -> bo
 
 
 def _same(value: Any, live: Any) -> bool:
-    """Equal as JSON: true is not 1 there."""
+    """Return whether two values are equal as JSON, where true differs from 1."""
     if isinstance(value, dict) and isinstance(live, dict):
         return value.keys() == live.keys() and all(_same(inner, live[key]) for key, inner in value.items())
     if isinstance(value, list) and isinstance(live, list):

@@ -1,4 +1,4 @@
-"""Parts of workloads that hold one of several alternatives, and whose default the server has filled in.
+"""Handles workload fields that hold one of several alternatives, where the server has filled in the default alternative.
 
 A Deployment that changes to `Recreate` still has the `rollingUpdate` that no manifest named, so server-side apply is refused.
 `kubectl apply` removes it (`retainKeys` of the strategic merge patch). Here it becomes ours first, and goes with the apply.
@@ -20,7 +20,7 @@ _STRATEGIES = {"Deployment": ("f:strategy", "Recreate"), "StatefulSet": ("f:upda
 
 
 def _switches(live: Object, item: Object) -> Iterator[tuple[Steps, str]]:
-    """The places where the manifest chooses another alternative, each with the key of the former one."""
+    """Yield each path at which the manifest chooses another alternative, with the key of the previous alternative."""
     if item.get("apiVersion") != "apps/v1":
         return
     if item["kind"] in _STRATEGIES:
@@ -36,7 +36,7 @@ def _switches(live: Object, item: Object) -> Iterator[tuple[Steps, str]]:
 
 
 def stale_fields(live: Object, item: Object) -> dict[str, Any]:
-    """The fields of the alternatives that the manifest has left, as `managedFields` writes them."""
+    """Return the fields of the alternatives that the manifest no longer uses, in the format of `managedFields`."""
     found = []
     for steps, key in _switches(live, item):
         inner: dict[str, Any] = {f"f:{name}": {} for name in value_at(live, steps)[key]}
@@ -53,7 +53,7 @@ def before_switch(live: Object, item: Object) -> Object:
 
 
 def after_switch(result: Object, live: Object, item: Object) -> Object:
-    """The result of that dry run with the alternatives of the manifest."""
+    """Return the dry run's `result` with the manifest's alternatives put back."""
     return _copy_parts(result, item, [steps for steps, _ in _switches(live, item)])
 
 

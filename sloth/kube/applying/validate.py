@@ -1,4 +1,4 @@
-"""Objects against the schemas of their kinds: unknown fields, wrong types, what is missing, each with its place in the YAML.
+"""Validates objects against their schemas: finds unknown fields, wrong types and missing fields, each with its path.
 
 What a schema of Kubernetes may say: kubernetes.io, "Extend the Kubernetes API with CustomResourceDefinitions", Validation.
 Patterns and CEL rules are the server's to check, which a dry run asks; here is what can be schema without it.
@@ -42,7 +42,7 @@ class Finding:
 
 
 def check(item: Object, schema: Schema) -> list[Finding]:
-    """Everything that is wrong with an object, in the order of its fields. Its status is not looked at: the server takes none."""
+    """Return all findings for an object, in the order of its fields. The status is skipped, because the server ignores it."""
     fields = {key: value for key, value in item.items() if key != "status"}
     return list(_Check(schema).value(fields, {**schema.resolved(schema.root), "x-kubernetes-embedded-resource": True}, ()))
 
@@ -52,7 +52,7 @@ class _Check:
         self._of = schema
 
     def value(self, value: Any, schema: Mapping[str, Any], path: Path) -> Iterator[Finding]:
-        """A value against a schema. Nothing is wrong with null: the server takes it for a field that is not there."""
+        """Yield the findings for a value. Null is always valid, because the server treats null as an absent field."""
         schema = self._of.resolved(schema)
         if value is None:
             return
@@ -85,7 +85,7 @@ class _Check:
                 yield Finding((*path, str(name)), f"there is no field `{name}` here{meant(str(name), known)}")
 
     def _twice(self, items: list[Any], schema: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
-        """Items of a list whose keys, or values of a set that, are there already: the server refuses them in an apply."""
+        """Yield the list items that repeat an earlier key or set value. The server rejects such items in an apply."""
         kind, keys = schema.get("x-kubernetes-list-type"), schema.get("x-kubernetes-list-map-keys") or ()
         fields = self._of.resolved(schema.get("items") or {}).get("properties") or {}
         seen = set()
@@ -103,7 +103,7 @@ class _Check:
 
 
 def meant(name: str, known: Iterable[str]) -> str:
-    """`, did you mean …?`, if there is something like it."""
+    """Return `, did you mean …?` if a known name is similar to `name`, otherwise an empty string."""
     names = list(known)
     same = [each for each in names if each.lower() == name.lower()]
     close = same or difflib.get_close_matches(name, names, 1, 0.6)
@@ -111,7 +111,7 @@ def meant(name: str, known: Iterable[str]) -> str:
 
 
 def _type_wrong(value: Any, schema: Mapping[str, Any]) -> str:
-    """What is wanted instead, if the value is of another type."""
+    """Describe the expected type if the value has another type. Otherwise return an empty string."""
     types = [str(schema["type"])] if "type" in schema else []
     if schema.get("x-kubernetes-int-or-string") or schema.get("format") == "int-or-string":
         types = ["integer", "string"]
@@ -136,7 +136,7 @@ def _reads_as(text: str, types: list[str]) -> bool:
 
 
 def _limits(value: Any, schema: Mapping[str, Any]) -> Iterator[str]:
-    """Values that the schema excludes. They are not repeated: they may be a Secret's."""
+    """Yield a message for each schema constraint that the value violates. The value is not quoted: it may be a Secret's."""
     if schema.get("enum") and value not in schema["enum"]:
         yield f"it must be one of {', '.join(str(each) for each in schema['enum'])}{meant(str(value), map(str, schema['enum']))}"
     number = _TYPES["number"](value)

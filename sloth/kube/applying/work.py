@@ -1,4 +1,4 @@
-"""One object on its way through a plan."""
+"""Tracks the state of one object while an apply is planned."""
 
 from __future__ import annotations
 
@@ -20,9 +20,11 @@ from sloth.kube.wire import JSON, Object, Request, dumps
 
 @dataclass(slots=True)
 class Work:
-    """One object on its way through the plan. `after`: as a dry run gave it; `proved`: nothing would change, without asking;
-    `untried`: it is new, and made without a dry run. `going`: owners whose fields become ours; `stays`: what the
-    `holders` set, tools of people, and the manifest has not.
+    """The state of one object while an apply is planned. `after`: the result of the dry run.
+
+    `proved`: the object is known to be unchanged without a request. `untried`: the object is new and is created without a dry
+    run. `going`: the manager entries whose fields are taken over. `stays`: the fields that are not in the manifest and were set
+    by the `holders`, which are manual tools.
     """
 
     manifest: Manifest
@@ -40,17 +42,17 @@ class Work:
 
     @property
     def namespace(self) -> str:
-        """Where it goes; empty for kinds of the whole cluster."""
+        """The object's namespace; empty for cluster-scoped kinds."""
         return str(self.item["metadata"].get("namespace", "")) if self.resource and self.resource.namespaced else ""
 
     @property
     def switches(self) -> bool:
-        """Whether it leaves a default that excludes what the manifest says (`unions`)."""
+        """Whether the manifest replaces a default alternative that conflicts with the manifest, such as `rollingUpdate`."""
         return any(each.get("manager") == NOBODY for each in self.going)
 
     @property
     def sent(self) -> Object:
-        """What is applied, and kept in plans and the history: `stringData` and `data` differ in their conflicts."""
+        """The object as it is applied and stored in plans and the history. `stringData` and `data` conflict differently."""
         return as_written(self.item, self.manifest.object)
 
     @property
@@ -59,12 +61,12 @@ class Work:
         return before_switch(self.live, self.item) if self.live and self.switches else self.sent
 
     def after_handover(self, live: Object, result: Object) -> Object:
-        """The result of the dry run as it would be if the fields had become ours before."""
+        """Return the dry run's result as it would be if the fields had been taken over first."""
         item = left(live, result, self.going)
         return after_switch(item, live, self.item) if self.switches else item
 
     def change(self) -> Change:
-        """What becomes of it."""
+        """Return the planned change for the object."""
         live, after, where = self.live, self.after, self.manifest.where
         entry = entry_of(self.item, live)
         if self.proved:
@@ -106,7 +108,7 @@ class Work:
         refuse_masks(kind, self.manifest.name, self.item, None if self.why else self.live, self.manifest.where)
 
     def note_twin(self, created: Object) -> None:
-        """Keep what the server made of the `twin`: the object as it is after a recreation, with its defaults."""
+        """Store the result of the dry-run creation: the object as it would be after a recreation, with its defaults."""
         self.recreated = {**created, "metadata": self.item["metadata"]}
 
 
@@ -117,14 +119,14 @@ def _list_new_keys(item: Object) -> tuple[Field, ...]:
 
 
 def _owners(item: Object | None) -> list[Object]:
-    """Who owns which fields, without when, by which the server sorts them."""
+    """Return the object's `managedFields` in a stable order and without the timestamps, by which the server sorts them."""
     listed = ((item or {}).get("metadata") or {}).get("managedFields") or []
     found = [{key: value for key, value in each.items() if key != "time"} for each in listed]
     return sorted(found, key=lambda each: [str(each.get(key)) for key in ("manager", "operation", "subresource", "apiVersion")])
 
 
 def coming_kind(spec: Object) -> tuple[tuple[str, str], bool]:
-    """A kind that is defined by this very apply: group and kind, and whether its objects are in namespaces."""
+    """Return the group and kind that a CustomResourceDefinition's spec defines, and whether the kind is namespaced."""
     kind = str((spec.get("names") or {}).get("kind", ""))
     return (str(spec.get("group", "")), kind), spec.get("scope") == "Namespaced"
 
@@ -159,7 +161,7 @@ def refuse_duplicates(works: Sequence[Work]) -> None:
 
 
 def twin(work: Work, manager: str) -> Request:
-    """The creation of such an object under another name, as a dry run."""
+    """Build a dry-run request that creates the object under a generated name."""
     assert work.resource  # noqa: S101  it was asked about already
     meta = {key: value for key, value in as_new(work.item)["metadata"].items() if key != "name"}
     twin = {**work.item, "metadata": {**meta, "generateName": f"{work.manifest.name[:40]}-"}}

@@ -27,7 +27,7 @@ _log = logging.getLogger(__name__)
 
 
 class Auditor:
-    """Give it to clients as an observer. Closing a client has its results on the disk, too."""
+    """A client observer that writes the audit log. Closing the client also flushes the results to disk."""
 
     def __init__(self, journal: Journal, now: Callable[[], datetime] = lambda: datetime.now(UTC), *, by: str = "") -> None:
         self._journal, self._now, self._by = journal, now, by
@@ -35,11 +35,11 @@ class Auditor:
         self._run, self._count = secrets.token_hex(6), 0
 
     def waits(self, about: About) -> bool:
-        """For what it writes: an fsync is a matter of milliseconds."""
+        """Return whether this observer blocks on the call. It does for logged changes, since an fsync takes milliseconds."""
         return about.subject.changes
 
     def begin(self, about: About) -> Begun | None:
-        """Write that it is about to be sent. Raises StateError."""
+        """Log that a changing call is about to be sent. Raises StateError."""
         if not about.subject.changes:
             return None
         with self._lock:
@@ -62,7 +62,7 @@ class Auditor:
         return Begun(end)
 
     def flush(self) -> None:
-        """Have the last results on the disk. Raises StateError."""
+        """Flush the latest results to disk. Raises StateError."""
         self._journal.close()
 
     def _at(self) -> str:
@@ -70,7 +70,7 @@ class Auditor:
 
 
 def describe(about: About, by: str = "") -> dict[str, Any]:
-    """Who does what to what, in the log's fields."""
+    """Return the audit log fields that say who does what to which object."""
     connection, subject = about.connection, about.subject
     acting = connection.acting_as
     return {
@@ -98,7 +98,7 @@ def _redact_path(path: str) -> str:
 
 
 def result_of(outcome: Outcome) -> dict[str, Any]:
-    """The result: status or code of a failure, and the number under which the server's own audit log has it."""
+    """Return the result fields of an entry: the status or error code, and the call's id in the server's own audit log."""
     result: dict[str, Any] = {"ok": 0 < outcome.status < 400, "word": outcome.word}
     audit_id = outcome.headers.get("audit-id", "")
     return {**result, "audit_id": audit_id} if audit_id else result

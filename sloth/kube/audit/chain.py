@@ -1,4 +1,4 @@
-"""The lines of an audit log, without a file: each holds the hash of the one before, and its own.
+"""Implements the hash chain of the audit log without file access: each line holds its own hash and the previous line's.
 
 A line is a JSON object whose last two fields are `prev` and `hash`. `hash` is the SHA-256 of the line's own bytes up to it, so
 that any change shows, one of white space too. Three events are the log's own: `torn` names by digest what a crash left half
@@ -22,7 +22,7 @@ _LINE = re.compile(rb'(\{"seq":(\d+),.*,"prev":"([0-9a-f]{64})"),"hash":"([0-9a-
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A place in the log: the number and the hash of a line. `seq` 0: before the first."""
+    """A position in the log: the number and the hash of a line. `seq` 0 is the position before the first line."""
 
     seq: int = 0
     hash: str = NOTHING
@@ -33,7 +33,7 @@ START = Mark()
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Where the log is not as it was written: the first line of it, by file and number from 1."""
+    """The first altered line of the log, given by file and 1-based line number."""
 
     file: str
     line: int
@@ -41,7 +41,7 @@ class Finding:
 
 
 def sealed(entry: Mapping[str, Any], before: Mark) -> tuple[bytes, Mark]:
-    """The entry as the line that follows `before`, its newline included, and that line's mark."""
+    """Encode the entry as the line that follows `before`. Return the line, including its newline, and its position."""
     body = json.dumps({"seq": before.seq + 1, **entry, "prev": before.hash}, separators=(",", ":"), ensure_ascii=True)
     open_end = body[:-1].encode()
     digest = hashlib.sha256(open_end).hexdigest()
@@ -49,7 +49,7 @@ def sealed(entry: Mapping[str, Any], before: Mark) -> tuple[bytes, Mark]:
 
 
 def mark_of(line: bytes) -> Mark | None:
-    """The mark of a line without its newline that is whole in itself; None if it is not."""
+    """Return the position of a line (given without its newline) if the line matches its own hash, otherwise None."""
     found = _LINE.fullmatch(line)
     if not found or hashlib.sha256(found[1]).hexdigest().encode() != found[4]:
         return None
@@ -57,18 +57,18 @@ def mark_of(line: bytes) -> Mark | None:
 
 
 def prev_of(line: bytes) -> str:
-    """The hash of the line before, as a whole line says it."""
+    """Return the previous line's hash as stored in `line`, or "" if the line is malformed."""
     found = _LINE.fullmatch(line)
     return found[3].decode() if found else ""
 
 
 def torn(fragment: bytes) -> dict[str, Any]:
-    """The entry that owns up to a fragment of a line before it."""
+    """Build the entry that acknowledges a half-written line before it."""
     return {"event": "torn", "bytes": len(fragment), "sha256": hashlib.sha256(fragment).hexdigest()}
 
 
 class Verifier:
-    """Takes the lines of all files in order. `finding` is the first that is not as it was written, `at` the last good mark."""
+    """Verifies the lines of all files in order. `finding` is the first altered line, `at` the last valid position."""
 
     def __init__(self, begin: Mark, head: Mark) -> None:
         self.at, self._head = begin, head
@@ -78,7 +78,7 @@ class Verifier:
         self.lines = self._number = 0
 
     def take(self, file: str, lines: Iterable[bytes]) -> None:
-        """The lines of one file, without their newlines."""
+        """Verify the lines of one file, given without their newlines."""
         for number, line in enumerate(lines, 1):
             if self.finding:
                 return
@@ -107,7 +107,7 @@ class Verifier:
         return mark.seq == self.at.seq + 1 and prev_of(line) == self.at.hash
 
     def end(self, file: str) -> Finding | None:
-        """After the last line: the first finding of all, if any. `file` is the last one."""
+        """Finish the verification after the last line, and return the first finding, if any. `file` is the last file."""
         if self._waiting and not self.finding:
             self.finding = Finding(self._waiting[0], self._waiting[1], "it is not as it was written")
         if not self.finding and not self._met:

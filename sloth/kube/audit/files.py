@@ -1,4 +1,4 @@
-"""The files of an audit log: `audit.jsonl`, which is written, older ones named after their lines, and the head.
+"""Manages the files of an audit log: the current `audit.jsonl`, rotated files named after their lines, and the head file.
 
 The head says how long the log is at least and where it begins, so that lines taken away at either end are missed. It is written
 after the lines that it tells of have reached the disk.
@@ -26,7 +26,7 @@ _OLD = re.compile(r"audit\.(\d{12})-(\d{12})\.jsonl")
 
 @dataclass(frozen=True, slots=True)
 class Head:
-    """`before` is the mark before the first line that is kept, `last` that of the newest line known to be on the disk."""
+    """The extent of the log: `before` is the position before the first kept line, `last` the newest line known to be on disk."""
 
     before: Mark = START
     last: Mark = START
@@ -40,17 +40,17 @@ class _Text(msgspec.Struct):
 
 
 def old_files(folder: Path) -> list[Path]:
-    """The files that are full, oldest first."""
+    """Return the rotated files, oldest first."""
     return sorted(path for path in folder.iterdir() if _OLD.fullmatch(path.name)) if is_dir(folder) else []
 
 
 def old_name(first: int, last: int) -> str:
-    """The name of a full file with these lines."""
+    """Return the name of the rotated file that holds the lines `first` to `last`."""
     return f"audit.{first:012}-{last:012}.jsonl"
 
 
 def last_of(path: Path) -> int:
-    """The number of the last line of a full file, by its name."""
+    """Return the number of the last line of a rotated file, read from the file's name."""
     found = _OLD.fullmatch(path.name)
     return int(found[2]) if found else 0
 
@@ -65,7 +65,7 @@ def read_head(folder: Path) -> Head | None:
 
 
 def write_head(folder: Path, head: Head) -> None:
-    """Write it in place: of one length and in one sector, so that a crash leaves the old or the new one. Raises OSError."""
+    """Overwrite the head file. It has a fixed length within one sector, so a crash leaves the old or new head. Raises OSError."""
     text = msgspec.json.encode(_Text(head.before.seq, head.before.hash, head.last.seq, head.last.hash)).ljust(255) + b"\n"
     handle = os.open(folder / "head", os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
@@ -86,7 +86,7 @@ def locked(folder: Path, *, shared: bool = False) -> Iterator[None]:
 
 
 def sync_folder(folder: Path) -> None:
-    """Have new and renamed files survive a power cut. Raises OSError."""
+    """Sync the directory, so that new and renamed files survive a power cut. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_CLOEXEC)
     try:
         os.fsync(handle)
@@ -95,7 +95,7 @@ def sync_folder(folder: Path) -> None:
 
 
 def open_current(folder: Path) -> int:
-    """A handle that appends to the file that is written; mode 0600 whatever it was. Raises OSError."""
+    """Open the current log file for appending, and restrict its mode to 0600. Raises OSError."""
     flags = os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW
     handle = os.open(folder / CURRENT, flags, 0o600)
     if os.fstat(handle).st_mode & 0o077:
@@ -104,7 +104,7 @@ def open_current(folder: Path) -> int:
 
 
 def end_of(handle: int, size: int) -> tuple[bytes, bytes]:
-    """The last whole line, and what follows it (nothing, unless a crash cut a line short)."""
+    """Return the last complete line and the bytes after it, which exist only if a crash cut a line short."""
     block = 8192
     while True:
         at = max(0, size - block)

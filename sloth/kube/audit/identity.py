@@ -1,4 +1,4 @@
-"""Whom the cluster takes us for, as far as the credentials say: never the credentials themselves."""
+"""Derives the client's identity in the cluster from its credentials, without ever exposing the credentials."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.model.secret import Secret
 
 
 def identity(connection: Connection) -> str:
-    """How it says who it is, and who: `cert:CN`, `token:SUBJECT` (or a digest's beginning), `exec:COMMAND`, `anonymous` …"""
+    """Return the authentication method and user: `cert:CN`, `token:SUBJECT` (or a short digest), `exec:COMMAND`, `anonymous`."""
     if connection.plugin:
         return f"exec:{os.path.basename(connection.plugin.command)}"
     if connection.oidc:
@@ -29,7 +29,7 @@ def identity(connection: Connection) -> str:
 
 @lru_cache(maxsize=64)
 def _token(token: Secret) -> str:
-    """Of a JSON Web Token (RFC 7519) the subject, which is no secret; of any other a digest, which tells two of them apart."""
+    """Identify a JSON Web Token (RFC 7519) by its subject, which is not secret, and any other token by a short digest."""
     parts = token.reveal().split(".")
     if len(parts) == 3:
         try:

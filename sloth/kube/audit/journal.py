@@ -1,4 +1,4 @@
-"""Writing the audit log: appended under a lock, chained, synced before the call that it is about goes out.
+"""Writes the audit log: entries are appended under a lock, hash-chained, and synced before the logged call is sent.
 
 Several processes and threads may write one log. Threads that wait for the disk at the same time share one fsync.
 """
@@ -22,7 +22,7 @@ LIMIT = 64 << 20  # bytes of a file, after which a new one is begun
 
 
 class Journal:
-    """One log in a folder of its own. `keep`: how many full files stay; 0 keeps all of them."""
+    """Writes one audit log in its own directory. `keep` is the number of rotated files to keep; 0 keeps all."""
 
     def __init__(self, folder: Path, *, limit: int = LIMIT, keep: int = 0) -> None:
         self.folder, self._limit, self._keep = folder, limit, keep
@@ -32,7 +32,7 @@ class Journal:
         self._written = self._synced = Mark()
 
     def append(self, entry: Mapping[str, Any], *, durable: bool) -> int:
-        """Add an entry, and give its number. With `durable` it is on the disk when this returns. Raises StateError."""
+        """Append an entry and return its number. With `durable`, the entry is on disk on return. Raises StateError."""
         with self._explained():
             with self._lock:
                 private(self.folder)
@@ -43,7 +43,7 @@ class Journal:
         return mark.seq
 
     def close(self) -> None:
-        """Have everything on the disk. It may be written to again. Raises StateError."""
+        """Sync all entries to disk and close the file. The log can be written to again later. Raises StateError."""
         with self._explained():
             if self._handle >= 0:
                 self._sync(self._written)
@@ -68,7 +68,7 @@ class Journal:
         return after
 
     def _open(self) -> int:
-        """Have the current file open, whoever began it; its size."""
+        """Ensure that the current file is open, whichever process created it, and return its size."""
         if self._handle >= 0:
             with suppress(FileNotFoundError):
                 if os.path.samestat(os.fstat(self._handle), (self.folder / files.CURRENT).stat()):
@@ -83,7 +83,7 @@ class Journal:
         self._handle, self._known = -1, None
 
     def _catch_up(self, size: int) -> tuple[Mark, bytes]:
-        """The mark to go on from, and lines to write first: about what a crash left, or about what is gone."""
+        """Return the position to continue from, and the lines to write first to report a torn line or missing lines."""
         head = files.read_head(self.folder)
         old = files.old_files(self.folder)
         if head is None and not size and not old:
@@ -105,7 +105,7 @@ class Journal:
         return mark, lines
 
     def _before(self, old: list[Path]) -> Mark | None:
-        """The mark of the last line of the newest full file."""
+        """Return the position of the last line of the newest rotated file."""
         if not old:
             return Mark()
         handle = os.open(old[-1], os.O_RDONLY | os.O_CLOEXEC)
@@ -115,7 +115,7 @@ class Journal:
             os.close(handle)
 
     def _write(self, data: bytes, size: int) -> int:
-        """Append all of it or nothing; the size then."""
+        """Append all of `data` or nothing, and return the new file size."""
         done = 0
         try:
             while done < len(data):

@@ -1,4 +1,4 @@
-"""The audit log as an observer that costs nothing until something is changed: reading commands load none of it."""
+"""Provides the audit log as a lazy observer, so that read-only commands do not load the audit code."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _LOCK = threading.Lock()
 
 
 class AuditLog(msgspec.Struct, eq=False):
-    """An `Auditor` with a `Journal` in this folder, made with the first call that changes something.
+    """An observer that creates an `Auditor` for the directory `folder` at the first call that changes something.
 
     The folder may be a function that gives it then. `by`: whom the log names, if not the user of this machine.
     """
@@ -30,15 +30,15 @@ class AuditLog(msgspec.Struct, eq=False):
     only_changes = True
 
     def waits(self, about: About) -> bool:
-        """For what is written."""
+        """Return whether this observer blocks on the call, which it does for the changes that it logs."""
         return about.subject.changes
 
     def begin(self, about: About) -> Begun | None:
-        """Write that it is about to be sent. Raises StateError."""
+        """Log that a changing call is about to be sent. Raises StateError."""
         return self._made().begin(about) if about.subject.changes and not IS_BOOKKEEPING.get() else None
 
     def flush(self) -> None:
-        """Have the last results on the disk. Raises StateError."""
+        """Flush the latest results to disk. Raises StateError."""
         if self._auditor:
             self._auditor.flush()
 

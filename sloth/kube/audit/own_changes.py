@@ -1,4 +1,4 @@
-"""Entries for what sloth changes without a cluster's API, such as stored connections, in the fields of the client's calls."""
+"""Logs the changes that sloth makes without a cluster's API, such as stored connections, in the same fields as API calls."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _EMPTY = dict.fromkeys(("cluster", "server", "namespace", "subresource", "path",
 
 
 def describe_change(verb: str, kind: str, name: str, by: str = "", **fields: Any) -> dict[str, Any]:
-    """`kind` is a plural without the suffix. An empty `by` is the author of this process."""
+    """Build the entry for a change. `kind` is a plural without the suffix. An empty `by` means the author of this process."""
     subject = {"verb": verb, "kind": kind + SUFFIX, "name": name}
     return {"by": by or find_author(), "who": "sloth", "as": None, **_EMPTY, "dry_run": False, **subject, **fields}
 
@@ -29,14 +29,14 @@ def describe_result(word: str = "ok", ms: int = 0) -> dict[str, Any]:
 
 
 def append_entry(log: Path, entry: dict[str, Any]) -> None:
-    """Raises StateError."""
+    """Append a timestamped entry to the audit log and sync it to disk. Raises StateError."""
     with closing(Journal(log)) as journal:
         journal.append({"at": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"), **entry}, durable=True)
 
 
 @contextmanager
 def log_change(log: Path, change: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """Write the change before the block, and its result after, with what the block adds to the mapping that it gets.
+    """Log the change before the block runs, and log its result afterwards, with what the block adds to the yielded mapping.
 
     Raises StateError: what cannot be logged is not done.
     """

@@ -1,4 +1,4 @@
-"""Reading the audit log: its entries, and whether every line is as it was written."""
+"""Reads the entries of the audit log, and verifies that no line was altered."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class _LogFile(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """How many lines were read, the mark of the last good one, and the first that is not as it was written."""
+    """The result of a verification: the number of lines read, the last valid position, and the first altered line."""
 
     lines: int
     last: Mark
@@ -56,7 +56,7 @@ class Verdict:
 
 
 def verify(folder: Path, anchor: str = "") -> Verdict:
-    """Check every line, against the head too. `anchor`: the hash of a line that was noted elsewhere and must be there.
+    """Verify every line and the head. `anchor` is the hash of a line that was recorded elsewhere and must be in the log.
 
     Only what was there when it began is read, so that others may write meanwhile. Raises StateError.
     """
@@ -140,12 +140,12 @@ def _decode_newest(folder: Path, last_bytes: int) -> Iterator[dict[str, Any]]:
 
 
 def is_about(entry: dict[str, Any], name: str, connection: Connection) -> bool:
-    """Whether an entry is of the cluster listed under this name. Its connection's name may be another cluster's, too."""
+    """Return whether an entry concerns the cluster listed as `name`. Several clusters may share a connection name."""
     return entry.get("cluster") == name or (entry.get("cluster"), entry.get("server")) == (connection.name, connection.server)
 
 
 def is_by(entry: dict[str, Any], user: str) -> bool:
-    """Also of what they have approved."""
+    """Return whether the user made or approved the entry's change."""
     return entry.get("by") in (user, *(f"{user} via {origin}" for origin in _PLAN_ORIGINS))
 
 

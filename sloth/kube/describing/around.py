@@ -1,4 +1,4 @@
-"""What `describe` reads beside the object itself: pods, endpoints, revisions, quotas."""
+"""Reads the related objects that `describe` shows: pods, endpoints, revisions and quotas."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SERVICE_NAME = "kubernetes.io/service-name"
 
 @dataclass(slots=True)
 class Around:
-    """Related objects by their kind as in paths. `unread`: the kinds that the server refused."""
+    """The related objects, keyed by the plural name of their kind. `unread` lists the kinds that the server refused."""
 
     related: dict[str, list[Object]] = field(default_factory=dict)
     unread: list[str] = field(default_factory=list)

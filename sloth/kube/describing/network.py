@@ -1,4 +1,4 @@
-"""What `describe` says of Services, Ingresses and NetworkPolicies."""
+"""Describes Services, Ingresses and NetworkPolicies."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def describe_ingress(item: Object, around: Around, out: Text, now: datetime) -> 
 
 
 def describe_policy(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """Add what it allows. An empty field means everything or nothing, so each is put into words."""
+    """Add the traffic that a NetworkPolicy allows. An empty field can mean all or nothing, so each is spelled out."""
     spec = part(item, "spec")
     types = spec.get("policyTypes") or ["Ingress"]
     out.fields([("Applies to", _format_peer({"podSelector": spec.get("podSelector")}))])
@@ -98,7 +98,7 @@ def _list_balancers(item: Map) -> list[str]:
 
 
 def _describe_backend(backend: Map, around: Around) -> tuple[str, str]:
-    """Return its name and its endpoints."""
+    """Return the name and the endpoints of an Ingress backend."""
     if "service" not in backend:
         return " ".join(flatten(part(backend, "resource"))) or "the controller's default", ""
     name, given = backend["service"]["name"], part(backend["service"], "port")

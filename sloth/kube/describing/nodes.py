@@ -1,4 +1,4 @@
-"""What `describe` says of nodes."""
+"""Describes nodes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ROLE = "node-role.kubernetes.io/"
 
 
 def describe_node(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """What it is, what it has, and what its pods ask for."""
+    """Add the node's properties, its capacity, and the resources that its pods request."""
     spec, status = item.get("spec") or {}, item.get("status") or {}
     info = status.get("nodeInfo") or {}
     labels = item["metadata"].get("labels") or {}

@@ -1,4 +1,4 @@
-"""What `describe` says of roles, Secrets, claims, Namespaces, requests for certificates, and any other kind."""
+"""Describes roles, Secrets, PVCs, Namespaces, certificate signing requests, and all kinds without their own description."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def describe_binding(item: Object, around: Around, out: Text, now: datetime) -> 
 
 
 def describe_claim(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """Add its fields, and the pods that use it."""
+    """Add the PVC's fields, and the pods that use the PVC."""
     users = [pod["metadata"]["name"] for pod in around.of("pods") if item["metadata"]["name"] in list_claims(pod)]
     out.fields([("Used by", "unknown" if around.unread else users or "no pod")])
     describe_any(item, around, out, now)
@@ -79,7 +79,7 @@ def describe_quota(item: Object, around: Around, out: Text, now: datetime) -> No
 
 
 def describe_namespace(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """Add its fields, quotas and limit ranges."""
+    """Add the Namespace's fields, quotas and limit ranges."""
     for quota in around.of("resourcequotas"):
         describe_quota(quota, around, out, now)
     for limits in around.of("limitranges"):

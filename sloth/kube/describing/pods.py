@@ -1,4 +1,4 @@
-"""What `describe` says of pods and their templates."""
+"""Describes pods and pod templates."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _SOURCES = {"configMapKeyRef": "ConfigMap", "configMapRef": "ConfigMap", "secret
 
 
 def describe_pod(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """Add where it runs, and each container: state, last state, restarts, resources, environment, mounts."""
+    """Add the pod's node, and each container's state, last state, restarts, resources, environment and mounts."""
     spec, status = part(item, "spec"), part(item, "status")
     out.fields(
         [
@@ -102,7 +102,7 @@ def _describe_container(spec: Map, status: Map, now: datetime) -> Text:
 
 
 def _format_state(state: Map, now: datetime) -> str:
-    """`Running for 3h (since …)`, `Terminated 5m ago: Error, exit code 1 (…)`, `Waiting: CrashLoopBackOff: …`."""
+    """Format a container's state: `Running for 3h (since …)`, `Terminated 5m ago: …`, `Waiting: CrashLoopBackOff: …`."""
     if "running" in state:
         started = part(state, "running").get("startedAt")
         return f"Running for {age(started, now)} (since {started})" if started else "Running"
@@ -123,7 +123,7 @@ def _format_port(port: Map) -> str:
 
 
 def _format_value(variable: Map) -> str:
-    """A plain value, or where it comes from: values of Secrets are never looked up."""
+    """Return an environment variable's literal value or its source. Values of Secrets are never looked up."""
     return _format_source(variable["valueFrom"]) if variable.get("valueFrom") else str(variable.get("value", ""))
 
 
@@ -162,7 +162,7 @@ def _list_mount_cells(mount: Map) -> list[object]:
 
 
 def _list_volume_rows(volume: Map) -> list[list[str]]:
-    """Each source of a projected volume has a row of its own."""
+    """Return the table rows for a volume. Each source of a projected volume has its own row."""
     kinds = {kind: omit(settings or {}, "sources") for kind, settings in omit(volume, "name").items()}
     for settings in kinds.values():
         if "defaultMode" in settings:

@@ -1,4 +1,4 @@
-"""`describe`: one object with everything around it that says how it does, its events last."""
+"""Implements `describe`: shows one object with the related objects that explain its state, followed by its events."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ _SPECIAL: dict[tuple[str, str], Callable[[Object, Around, Text, datetime], None]
 def describe(
     client: Client, kind: str | Resource, name: str, namespace: str | None = None, *, now: datetime, events: bool = True
 ) -> str:
-    """An object of the cluster in words. Raises ApiError."""
+    """Read an object from the cluster and return its description as text. Raises ApiError."""
     resource = client.resource(kind)
     item = client.get(resource, name, namespace)
     meta, around = item["metadata"], client.run(read_around(item))

@@ -1,4 +1,4 @@
-"""A description as blocks of facts, tables and trees; and as text, which is made harmless for terminals."""
+"""Builds a description from blocks of facts, tables and trees, and renders it as text that is safe for terminals."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _WORD_START = re.compile(r"(?<=[a-z])(?=[A-Z])")
 
 @dataclass(frozen=True)
 class Link:
-    """The name of another object, with its kind as in paths."""
+    """A reference to another object: the plural name of its kind, and its name."""
 
     resource: str
     name: str
@@ -46,7 +46,7 @@ class Block:
 
 
 class Text:
-    """Collects blocks. Empty ones are left out."""
+    """Collects the blocks of a description. Empty blocks are left out."""
 
     def __init__(self) -> None:
         self.blocks: list[Block] = []
@@ -74,7 +74,7 @@ class Text:
             self.blocks.append(Block(title, blocks=inner.blocks))
 
     def tree(self, title: str, value: Any, field: str = "") -> None:
-        """Add anything, as YAML would show it."""
+        """Add any value as a YAML-like tree."""
         if value not in (None, [], {}):
             self.blocks.append(Block(title, field, lines=list(_list_lines(value))))
 
@@ -103,7 +103,7 @@ def flatten(value: Any, path: str = "") -> list[str]:
 
 
 def name_field(key: str) -> str:
-    """`reclaimPolicy` gives `Reclaim policy`."""
+    """Convert a camelCase key to a label: `reclaimPolicy` becomes `Reclaim policy`."""
     first, *others = _WORD_START.split(key)
     return " ".join([first[:1].upper() + first[1:], *(word.lower() if word.istitle() else word for word in others)])
 
@@ -121,7 +121,7 @@ def _list_words(value: object) -> list[str]:
 
 
 def _list_lines(value: Any) -> Iterator[str]:
-    """Empty values stay: `namespaceSelector: {}` selects everything."""
+    """Yield a value as YAML-like lines. Empty values are kept, because `namespaceSelector: {}` selects everything."""
     if isinstance(value, Mapping) and value:
         for key, inner in value.items():
             if isinstance(inner, Mapping | list) and inner:

@@ -1,4 +1,4 @@
-"""What `describe` says of what makes pods: Deployments, StatefulSets, DaemonSets, ReplicaSets, Jobs and CronJobs."""
+"""Describes workloads: Deployments, StatefulSets, DaemonSets, ReplicaSets, Jobs and CronJobs."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _WANTED = {"DaemonSet": ("status", "desiredNumberScheduled"), "Job": ("spec", "c
 
 
 def describe_workload(item: Object, around: Around, out: Text, now: datetime) -> None:
-    """Pods by number, strategy, pod template, the revisions that are kept, and the pods that are not well, with why."""
+    """Add the pod counts, the strategy, the pod template, the stored revisions, and the unhealthy pods with their reasons."""
     spec = item["spec"]
     strategy = spec.get("strategy") or spec.get("updateStrategy") or {}
     rolling = [f"{key}={value}" for key, value in (strategy.get("rollingUpdate") or {}).items()]
@@ -73,7 +73,7 @@ def _add_revisions(out: Text, item: Object, around: Around) -> None:
 
 
 def _counted(item: Object) -> str:
-    """`3 wanted: 3 new, 2 ready, 2 available`, by the counters that its kind has."""
+    """Format the replica counters that the workload's kind has: `3 wanted: 3 new, 2 ready, 2 available`."""
     where, name = _WANTED.get(item["kind"], ("spec", "replicas"))
     wanted = (item.get(where) or {}).get(name)
     status = item.get("status") or {}

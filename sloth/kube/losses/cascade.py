@@ -45,7 +45,7 @@ class _Graph:
 
 
 class Cascade:
-    """Follows deletions through one cluster. `deleted`: all that go in the same run, since an object can have several owners."""
+    """Follows cascading deletions. `deleted` holds all objects deleted in the same run, as an object can have several owners."""
 
     def __init__(self, reader: Reader, deleted: Sequence[Object]) -> None:
         self._reader = reader
@@ -55,7 +55,7 @@ class Cascade:
         self._is_widespread = len(namespaces) > _MAX_NAMESPACES
 
     def follow(self, root: Object, *, orphan: bool = False) -> Call[list[Object]]:
-        """List what goes with `root`. Most objects have only their metadata."""
+        """List the objects that are deleted together with `root`. Most of the objects have only their metadata."""
         # What a deletion of this run takes is gone for the next one too.
         gone = self._deleted if uid_of(root) in self._deleted else self._deleted | {uid_of(root)}
         found: dict[str, Object] = {}
@@ -74,7 +74,7 @@ class Cascade:
         return sorted(found.values(), key=lambda item: (item["kind"], namespace_of(item), item["metadata"]["name"]))
 
     def _list_content(self, item: Object) -> Call[list[Object]]:
-        """List what is in a namespace or of a definition. It goes whatever the cascade mode is."""
+        """List the objects in a namespace, or the objects of a CRD. They are deleted whatever the cascade mode is."""
         if built_in_kind(item) == "CustomResourceDefinition":
             if "spec" not in item:
                 item = yield from self._reader.read_whole(item)
@@ -120,7 +120,7 @@ class Cascade:
         return graph
 
     def _build_graph(self, namespace: str, *, with_custom: bool) -> Call[_Graph]:
-        """Start at the kinds with data and climb to their owners: that takes fewer requests than a list of every kind."""
+        """Build the owner graph from the kinds that hold data up to their owners, which is cheaper than listing every kind."""
         reader = self._reader
         graph = _Graph()
         earlier = reader.unreadable

@@ -1,4 +1,4 @@
-"""Gives custom objects the fields of built-in workloads and autoscalers, so that one rule finds their second writers.
+"""Maps custom objects to the fields of built-in workloads and autoscalers, so that one rule finds concurrent PVC writers.
 
 Sources: keda.sh, "ScaledObject specification" and "ScaledJob specification"; argoproj.github.io, "Rollout Specification".
 """
@@ -52,7 +52,7 @@ def read_as_workload(reader: Reader, item: Object, referenced: Object | None) ->
 
 
 def raises_number(before: object, after: object) -> bool:
-    """Tell whether a number in a spec rises above one. Only the definition says which of them counts pods."""
+    """Tell whether any number in a spec increases to more than one. Only the CRD says which number counts pods."""
     if isinstance(after, dict):
         earlier = before if isinstance(before, dict) else {}
         return any(raises_number(earlier.get(key), value) for key, value in after.items())
@@ -60,7 +60,7 @@ def raises_number(before: object, after: object) -> bool:
 
 
 def _read_only_workload(reader: Reader, owner: Object) -> Call[Object]:
-    """Return the workload that an operator runs for an object. Of several, it is unknown which one grows."""
+    """Return the single workload that an operator runs for `owner`. If there are several, return {}: any of them may grow."""
     workloads = yield from reader.read_all(_REPLICATED, namespace_of(owner), whole=True)
     owned = [each for each in workloads if (controller(each) or {}).get("uid") == uid_of(owner)]
     return owned[0] if len(owned) == 1 else {}

@@ -1,4 +1,4 @@
-"""The stored fields that a changed CustomResourceDefinition no longer has room for.
+"""Finds the stored fields that are lost because a changed CustomResourceDefinition no longer defines them.
 
 The API server drops what a schema does not name, whenever it reads or writes an object. Source: kubernetes.io, "Extend the
 Kubernetes API with CustomResourceDefinitions", Field pruning.
@@ -56,7 +56,7 @@ def read_objects(reader: Reader, definition: Object) -> Call[list[Object]]:
 
 
 def judge_definition(reader: Reader, live: Object, result: Object) -> Call[list[Loss]]:
-    """Name the fields that each stored object loses by a new definition, and the objects that it makes invalid."""
+    """Find the fields that stored objects lose under a changed CRD, and the objects that become invalid."""
     if _list_versions(live, "served") and not _list_versions(result, "served"):
         unreachable = yield from read_objects(reader, live)
         return [make_loss("object", item, "can no longer be read: its definition serves no version") for item in unreachable]
@@ -136,7 +136,7 @@ def list_narrowed(live: Object, result: Object) -> list[str]:
 
 
 def _fill(schema: Object) -> object:
-    """Make a value that has every field of a schema. The key `*` stands for those that it leaves open."""
+    """Build a value that has every field of a schema. The key `*` stands for the fields that the schema leaves open."""
     if "items" in schema:
         return [_fill(schema["items"])]
     value = {key: _fill(inner) for key, inner in (schema.get("properties") or {}).items()}

@@ -1,4 +1,4 @@
-"""The keys and fields that an object loses, and who wrote them (`metadata.managedFields`)."""
+"""Finds the keys and fields that an object loses, and the managers that wrote them (`metadata.managedFields`)."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def is_foreign_value(secret: Object, key: str, managers: Collection[str]) -> boo
 
 
 def judge_secret(live: Object, result: Object, managers: Collection[str]) -> list[Loss]:
-    """Name the keys that are removed, emptied or overwritten."""
+    """Find the keys of a Secret that are removed, emptied or overwritten."""
     live = as_stored(live)
     after = as_stored(result).get("data") or {}
     groups: dict[tuple[str, str, bool], list[str]] = defaultdict(list)
@@ -82,7 +82,7 @@ def judge_secret(live: Object, result: Object, managers: Collection[str]) -> lis
 
 
 def judge_fields(live: Object, result: Object, managers: Collection[str], *, recreated: bool) -> list[Loss]:
-    """Name the fields that go: all data in ConfigMaps and custom objects, and what others wrote into a recreated object."""
+    """Find the lost fields: any data in ConfigMaps and custom objects, and what other managers wrote into a recreated object."""
     holds_data = is_custom(live) or built_in_kind(live) == "ConfigMap"
     if not holds_data and not recreated:
         return []

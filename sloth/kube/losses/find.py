@@ -1,4 +1,4 @@
-"""Puts the rules together: what a deletion, a recreation or a change destroys."""
+"""Combines the rules to find what a deletion, a recreation or a change destroys."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def _orphans(write: Write) -> bool:
 
 
 class _Search:
-    """Judges changes that are made together, and shares the reads among them."""
+    """Finds the losses of changes that are made together, and shares the reads among the changes."""
 
     def __init__(self, writes: Sequence[Write], managers: Collection[str]) -> None:
         deleted = [write.live for write in writes if write.action not in ("create", "change") and not _orphans(write)]
@@ -128,7 +128,7 @@ class _Search:
         return losses
 
     def _judge_operator_scaling(self, live: Object) -> Call[list[Loss]]:
-        """Name the claims that a custom object owns, and those that its StatefulSets delete when they shrink."""
+        """Report the PVCs that a custom object owns, and the PVCs that its StatefulSets delete when they scale down."""
         claims = []
         for item in (yield from self._cascade.follow(live)):
             if built_in_kind(item) == _CLAIM:
@@ -154,7 +154,7 @@ class _Search:
         return [replace(loss, text=f"when {title_of(item)} scales down, {loss.text}") for loss in losses]
 
     def _judge_new_owners(self, live: Object, result: Object) -> Call[list[Loss]]:
-        """Judge changed owner references. An object whose owners do not exist, as in a copy from elsewhere, goes at once."""
+        """Find the losses from changed owner references. If no owner exists, as in a copy, the object is deleted at once."""
         # The garbage collector looks an owner up by kind and name, and then compares the uid.
         before = {(owner.get("kind"), owner.get("name"), owner.get("uid")) for owner in owners_of(live)}
         after = {(owner.get("kind"), owner.get("name"), owner.get("uid")) for owner in owners_of(result)}
@@ -178,7 +178,10 @@ class _Search:
         return [make_loss("exposure", live, f"is deleted from now on together with {owners}", needs_consent=needs_consent)]
 
     def _judge_deletion(self, live: Object, *, orphan: bool = False, returns: bool = False) -> Call[list[Loss]]:
-        """Judge an object and all that goes with it. `returns`: it is created again, so its own content is compared instead."""
+        """Find the losses from deleting an object and its dependents.
+
+        With `returns`, the object is recreated, so its own content is compared instead.
+        """
         kind = built_in_kind(live)
         losses = yield from self._judge_holder(live, "is deleted")
         if kind == "Secret" and not returns:

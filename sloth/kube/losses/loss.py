@@ -1,4 +1,4 @@
-"""The question, a `Write`, and the answer, a `Loss`."""
+"""Defines `Write`, a change to examine, and `Loss`, something that the change destroys."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ Code = Literal["volume", "secret", "object", "field", "exposure", "node", "scrat
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """One change. `live` and `result` are whole and unmasked. A deletion has no result; of a creation, `live` is the new one."""
+    """One change. `live` and `result` are complete and unmasked. A deletion has no result; for a creation, `live` is new."""
 
     action: Action
     live: Object = field(repr=False)
@@ -74,7 +74,7 @@ def make_loss(code: Code, item: Object, predicate: str, fields: Iterable[str] = 
 
 
 def destroys_data(action: str, kind: str, losses: Iterable[Loss]) -> bool:
-    """Tell whether a change takes a volume's data, or all objects of a namespace or a kind."""
+    """Tell whether a change destroys a volume's data, or all objects of a namespace or a kind."""
     if action == "delete" and kind in KINDS_WITH_CONTENT:
         return True
     return any(loss.code == "volume" and loss.needs_consent for loss in losses)

@@ -1,4 +1,4 @@
-"""Which claims the pods of a workload can write to, and how many of those pods run at once.
+"""Determines which PVCs the pods of a workload can write to, and how many of those pods run at once.
 
 Manifests come here before a server has checked them or filled in its defaults.
 """
@@ -95,7 +95,7 @@ def read_count(holder: Map, field: str, default: int = 1) -> int:
 
 
 def _count_pods(item: Object) -> int:
-    """A DaemonSet counts as one pod, since no two of its pods share a node."""
+    """Count the pods that an object runs at once. A DaemonSet counts as one pod, since no two of its pods share a node."""
     spec = spec_of(item)
     if spec.get("suspend") or _has_ended(item):
         return 0
@@ -105,7 +105,7 @@ def _count_pods(item: Object) -> int:
 
 
 def _estimate_interval(schedule: str) -> int:
-    """Return the seconds that at least lie between two runs."""
+    """Return the minimum number of seconds between two runs of a cron schedule."""
     match schedule.split():
         case ["@hourly"]:
             return _HOUR

@@ -28,7 +28,7 @@ def is_custom(item: Object) -> bool:
 
 
 def built_in_kind(item: Object) -> str:
-    """Return the kind, or nothing for a custom object: Longhorn's `Node` is no node."""
+    """Return the kind of a built-in object, or "" for a custom object, so that Longhorn's `Node` is not taken for a node."""
     return "" if is_custom(item) else str(item["kind"])
 
 

@@ -1,4 +1,4 @@
-"""What operators destroy without an owner reference that says so.
+"""Finds what operators destroy even though no owner reference indicates it.
 
 Sources: CloudNativePG, "PostgreSQL Database management"; Argo CD, "App Deletion"; `ReleaseTargetChanged` in Flux's
 helm-controller; the backup controllers of longhorn-manager.
@@ -19,7 +19,7 @@ _COLLECTOR_FINALIZERS = {"orphan", "foregroundDeletion"}
 
 
 def judge_operator_deletion(item: Object, deleted: str) -> list[Loss]:
-    """Name what an operator is known to destroy when its object goes. `deleted` begins the sentence."""
+    """Report what an operator is known to destroy when its object is deleted. `deleted` is the start of the message."""
     kind = item["kind"]
     if kind in _STORAGE or (group_of(item) == "longhorn.io" and kind in _LONGHORN_STORAGE):
         return [make_loss("volume", item, f"{deleted}, and its data may be lost")]
@@ -30,7 +30,7 @@ def judge_operator_deletion(item: Object, deleted: str) -> list[Loss]:
 
 
 def judge_finalizers(item: Object) -> list[Loss]:
-    """Name the cleanup that the recreation of a custom object sets off: a topic or a bucket would come back empty."""
+    """Report the finalizer cleanup that recreating a custom object triggers: a topic or a bucket would come back empty."""
     names = sorted(set(item["metadata"].get("finalizers") or ()) - _COLLECTOR_FINALIZERS)
     if not names:
         return []
@@ -38,7 +38,7 @@ def judge_finalizers(item: Object) -> list[Loss]:
 
 
 def judge_operator_change(live: Object, result: Object) -> list[Loss]:
-    """Name the changes of a spec that tell an operator to destroy something, now or later."""
+    """Report the changes to a spec that tell an operator to destroy something, now or later."""
     losses = [
         make_loss("exposure", live, f"takes what it stands for with it from now on when it is deleted ({path})", [path])
         for path in _list_deleting_policies(result)
@@ -53,7 +53,7 @@ def judge_operator_change(live: Object, result: Object) -> list[Loss]:
 
 
 def judge_absence(item: Object) -> list[Loss]:
-    """Name the database that CloudNativePG drops, whatever the reclaim policy says."""
+    """Report the database that CloudNativePG drops for `ensure: absent`, whatever the reclaim policy says."""
     if (group_of(item), item["kind"], spec_of(item).get("ensure")) != ("postgresql.cnpg.io", "Database", "absent"):
         return []
     return [make_loss("object", item, "drops its database with all data (spec.ensure)", ["spec.ensure"])]

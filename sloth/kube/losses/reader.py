@@ -1,4 +1,4 @@
-"""Reads the cluster for the rules: each list once, and with a note of what could not be read."""
+"""Reads the cluster for the loss rules, fetches each list only once, and tracks the kinds that could not be read."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ READ_ERRORS = (ConnectError, KubernetesError)
 
 
 class Reader:
-    """The cluster as one question sees it. A failed read gives nothing, and adds its kind to `unreadable`."""
+    """A cached view of the cluster for one search. A failed read returns nothing, and adds its kind to `unreadable`."""
 
     def __init__(self) -> None:
         self.unreadable: set[Resource] = set()
@@ -76,7 +76,7 @@ class Reader:
         return next((other for other in listed if uid_of(other) == uid_of(item)), item)
 
     def read_all(self, kinds: Sequence[Resource], namespace: str, *, whole: bool = False) -> Call[list[Object]]:
-        """List these kinds side by side, in one namespace or, without one, everywhere. Only metadata, unless `whole`."""
+        """List the kinds concurrently, in `namespace` or, if it is empty, everywhere. Only metadata is read, unless `whole`."""
         accept = JSON if whole else METADATA
         # Apart, so that a broken extension of the API does not hide the claims and Secrets.
         yield from self._fetch([kind for kind in kinds if not is_custom_group(kind.group)], namespace, accept)
@@ -117,7 +117,7 @@ def _request_page(kind: Resource, namespace: str, accept: str, token: str = "") 
 
 
 def _read_pages(kind: Resource, namespace: str, accept: str, answer: Answer) -> Call[list[Object] | None]:
-    """Continue a list from its first answer. None if a page is refused."""
+    """Read all pages of a list, starting from its first response. Return None if a page is refused."""
     if answer.status == HTTPStatus.NOT_FOUND:
         return []  # the kind is gone, and its objects with it
     items: list[Object] = []

@@ -69,7 +69,7 @@ def _judge_creation(request: Request) -> Call[tuple[Loss, ...]]:
 
 
 def _judge_custom_creation(request: Request) -> Call[tuple[Loss, ...]]:
-    """Judge the manifest itself: an aggregated API server may carry out a dry run."""
+    """Find the losses from the manifest alone, because an aggregated API server may really execute a dry run."""
     item = _parse_body(request)
     if not text(item, "kind"):
         return ()

@@ -1,4 +1,4 @@
-"""Numbers of replicas: in the objects of operators, behind the `scale` subresource, and in autoscalers."""
+"""Reads replica counts: in the objects of operators, behind the `scale` subresource, and in autoscalers."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def read_scale_target(reader: Reader, autoscaler: Object) -> Call[Object | None]
 
 
 def lowers_count(before: object, after: object, key: str = "") -> bool:
-    """Tell whether a number of instances anywhere in a spec gets lower, or goes."""
+    """Tell whether an instance count anywhere in a spec decreases or is removed."""
     if isinstance(before, dict):
         remaining = after if isinstance(after, dict) else {}
         return any(lowers_count(value, remaining.get(name), name) for name, value in before.items())

@@ -25,7 +25,7 @@ def deletes_claims(item: Object, occasion: str) -> bool:
 
 
 def is_orphaned_to_recreate(live: Object) -> bool:
-    """Tell whether the apply engine deletes this object without its dependents, so that its claims stay."""
+    """Tell whether a recreation by an apply deletes this object without its dependents, so that its PVCs stay."""
     return live.get("apiVersion") == "apps/v1" and deletes_claims(live, "whenDeleted")
 
 
@@ -67,7 +67,7 @@ def read_claims(reader: Reader, item: Object, ordinals: Container[int], staying:
 
 
 def read_dropped_claims(reader: Reader, live: Object, result: Object) -> Call[list[Object]]:
-    """Read the claims that go because the set gets fewer pods, or other ordinals."""
+    """Read the PVCs that are deleted because the StatefulSet gets fewer pods or other ordinals."""
     if not deletes_claims(result, "whenScaled"):
         return []
     before = ordinals_of(live)
@@ -82,7 +82,7 @@ def read_dropped_claims(reader: Reader, live: Object, result: Object) -> Call[li
 
 
 def read_adopted_claims(reader: Reader, item: Object, orphaning_uid: str) -> Call[list[Object]]:
-    """Read the claims that go because a new set adopts more orphaned pods than it wants."""
+    """Read the PVCs that are deleted because a new StatefulSet adopts more orphaned pods than it needs."""
     if not deletes_claims(item, "whenScaled"):
         return []
     ordinals = set()
@@ -96,7 +96,7 @@ def read_adopted_claims(reader: Reader, item: Object, orphaning_uid: str) -> Cal
 
 
 def judge_retention(live: Object, result: Object) -> list[Loss]:
-    """Name each policy that becomes Delete."""
+    """Report each PVC retention policy of a StatefulSet that changes to Delete."""
     return [
         make_loss("exposure", live, f"deletes its claims from now on when it is {words}", [f"spec.{_RETENTION}.{occasion}"])
         for occasion, words in _OCCASIONS.items()

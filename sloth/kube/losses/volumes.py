@@ -1,4 +1,4 @@
-"""What becomes of the data of claims and volumes. Source: kubernetes.io, "Persistent Volumes", Reclaiming."""
+"""Determines what happens to the data of PVCs and volumes. Source: kubernetes.io, "Persistent Volumes", Reclaiming."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _policy_of(volume: Object) -> str:
 
 
 def judge_claim_deletion(reader: Reader, claim: Object, deleted: str, results: Mapping[str, Object]) -> Call[Loss]:
-    """Say what becomes of a claim's data. `deleted` begins the sentence; `results`: what the same run changes, by uid."""
+    """Describe what happens to a deleted PVC's data. `deleted` starts the message; `results` holds the run's changes by uid."""
     if "spec" not in claim:
         return make_loss("volume", claim, f"{deleted}, and its data may be lost")
     name = spec_of(claim).get("volumeName")
@@ -65,7 +65,7 @@ def judge_volume_deletion(volume: Object, deleted: str) -> Loss:
 
 
 def judge_reclaiming(live: Object, result: Object) -> list[Loss]:
-    """Name a change after which a volume is deleted, at once or with its claim."""
+    """Report a change that causes a volume to be deleted, either at once or together with its PVC."""
     policy = _policy_of(result)
     if built_in_kind(live) != "PersistentVolume" or policy == "Retain":
         return []

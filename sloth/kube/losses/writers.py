@@ -1,4 +1,4 @@
-"""Finds the changes that put a second writer on a claim.
+"""Finds the changes that let a second pod write to a PVC.
 
 ReadWriteOnce limits a volume to one node, not to one pod (kubernetes.io, "Persistent Volumes", Access Modes).
 Only its author knows whether a program can share its files, so this loss is announced and needs no consent.
@@ -42,7 +42,7 @@ _MAX_NAMED = 3
 
 
 class _Overlap(NamedTuple):
-    """Why pods meet on a claim. `is_first`: it has exactly one writer so far."""
+    """The reason why several pods may write to one PVC. `is_first`: the PVC has exactly one writer so far."""
 
     claim: str
     why: str
@@ -71,7 +71,7 @@ def describe_writer(claim: str, namespace: str, why: str) -> Loss:
 
 
 class WriterSearch:
-    """Judges changes that are made together. It reads nothing for a built-in workload without claims."""
+    """Finds the second writers of changes that are made together. Reads nothing for a built-in workload without PVCs."""
 
     def __init__(self, writes: Sequence[Write]) -> None:
         self._reader = Reader()  # its own: what it cannot read must not make a change need consent
@@ -79,7 +79,7 @@ class WriterSearch:
         self._writers: dict[str, dict[str, list[Object]]] = {}  # by namespace and claim
 
     def judge(self, write: Write) -> Call[list[Loss]]:
-        """Return a loss for each claim on which this change lets pods meet."""
+        """Return a loss for each PVC to which this change lets several pods write."""
         if is_custom(write.live):
             if not namespace_of(write.live):
                 return []
@@ -103,7 +103,7 @@ class WriterSearch:
         return list(losses.values())
 
     def _translate(self, write: Write) -> Call[Write]:
-        """Return the change of a custom object as that of a workload, if it can start pods."""
+        """Convert the change of a custom object into the change of a workload, if the object can start pods."""
         result = _result_of(write)
         if result is None or read_autoscaling(result):
             return write
@@ -133,7 +133,7 @@ class WriterSearch:
         return (yield from self._read_result(resource, name, namespace))
 
     def _is_at_risk(self, overlap: _Overlap, namespace: str) -> Call[bool]:
-        """A claim that is made for sharing counts only when the sharing begins. One that cannot be read always counts."""
+        """Tell whether an overlap endangers the PVC. A shared PVC counts only when sharing begins; an unreadable one always."""
         claim = yield from self._read_result(_CLAIMS, overlap.claim, namespace)
         modes = spec_of(claim or {}).get("accessModes")
         if not isinstance(modes, list):
@@ -176,7 +176,7 @@ class WriterSearch:
         return _judge_maximum(result, target) if target else []
 
     def _judge_deletion(self, write: Write) -> Call[list[_Overlap]]:
-        """Judge a pod that its controller replaces. Without a grace period, no controller can wait for its end."""
+        """Find the overlaps when a controller replaces a deleted pod. Without a grace period, no controller can wait for it."""
         pod = write.live
         if write.action != "delete" or pod["kind"] != "Pod" or part(pod, "status").get("phase") not in ("Running", "Unknown"):
             return []
@@ -198,7 +198,7 @@ class WriterSearch:
         return overlaps
 
     def _spans_nodes(self, name: str, namespace: str) -> Call[bool]:
-        """Tell whether a second node can mount a claim that is in use. One that cannot be read counts."""
+        """Tell whether a second node can mount a PVC that is in use. An unreadable PVC counts as mountable."""
         claim = yield from self._read_result(_CLAIMS, name, namespace)
         if claim is None:
             return True
@@ -216,7 +216,7 @@ class WriterSearch:
         return {title_of(each): count_writers(each)[claim] for each in others if _identify(controller(each) or {}) not in owners}
 
     def _list_writers(self, claim: str, namespace: str) -> Call[list[Object]]:
-        """What the same plan stops or deletes counts too: nothing waits for its pods to end."""
+        """List the objects that write to a PVC, including those that the same plan stops: nothing waits for their pods."""
         if namespace not in self._writers:
             live = yield from self._reader.read_all(WITH_PODS, namespace, whole=True)
             self._writers[namespace] = {}
@@ -246,7 +246,7 @@ def _judge_maximum(autoscaler: Object, target: Object) -> list[_Overlap]:
 
 
 def _judge_schedule(live: Object | None, result: Object) -> list[_Overlap]:
-    """Judge the runs of a CronJob, when they begin to overlap on a claim or get another schedule."""
+    """Find the PVCs on which a CronJob's runs newly overlap, or overlap under a changed schedule."""
     if not overlaps_in_schedule(result):
         return []
     before = count_writers(live) if live else {}
@@ -258,7 +258,7 @@ def _judge_schedule(live: Object | None, result: Object) -> list[_Overlap]:
 
 
 def _judge_replacement(write: Write, result: Object) -> list[_Overlap]:
-    """Judge a rollout or a recreation, for the claims on which the workload has a single pod."""
+    """Find the PVCs with a single pod on which a rollout or a recreation lets the old and the new pod overlap."""
     live = write.live
     after = count_writers(result)
     claims = [claim for claim, count in count_writers(live).items() if count == 1 and claim in after]

@@ -1,4 +1,4 @@
-"""A message as the dict that the same object's JSON gives.
+"""Converts a protobuf message to the dict that the same object's JSON would give.
 
 Protobuf tells no difference between an empty list and none, and Kubernetes writes empty text and zeros that JSON leaves out.
 What JSON does with an empty field is in the tags of the Go types, from which each field has a trait: `n` null if it is absent,
@@ -44,7 +44,7 @@ _AROUND: dict[str, Callable[[Take], Take]] = {
 
 
 class Plan:
-    """How messages of one type become dicts."""
+    """Converts the messages of one type to dicts."""
 
     __slots__ = ("nulls", "takes")
 
@@ -53,7 +53,7 @@ class Plan:
         self.nulls: tuple[tuple[str, type[list[Any]] | None], ...] = ()
 
     def __call__(self, message: Any) -> dict[str, Any]:
-        """One message."""
+        """Convert one message to a dict."""
         found: dict[str, Any] = {}
         takes = self.takes
         for field, value in message.ListFields():
@@ -73,7 +73,7 @@ class Plan:
 
 
 class Converter:
-    """Plans by message type, made when they are first needed. Thread-safe: a plan is shown when all that it needs is whole."""
+    """Builds and caches a converter for each message type. Thread-safe: a converter is published only when it is complete."""
 
     def __init__(self, known: Descriptions, embedded: Take) -> None:
         self._known, self._embedded = known, embedded
@@ -82,7 +82,7 @@ class Converter:
         self._making: dict[str, Take] = {}
 
     def of(self, descriptor: Descriptor) -> Take:
-        """What makes messages of this type what they are in JSON."""
+        """Return the function that converts messages of this type to their JSON form."""
         found = self._plans.get(descriptor.full_name)
         if found:
             return found
@@ -125,7 +125,7 @@ class Converter:
         plan.nulls = tuple(nulls)
 
     def _take(self, field: FieldDescriptor) -> Take | None:
-        """What to do with a field's value, if anything."""
+        """Return the function that converts a field's value, or None if no conversion is needed."""
         inner = field.message_type
         if inner is not None and inner.GetOptions().map_entry:
             value = self._single(inner.fields_by_name["value"])

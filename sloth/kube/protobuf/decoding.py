@@ -1,4 +1,4 @@
-r"""Bytes of Kubernetes' protobuf form to objects.
+r"""Decodes Kubernetes' protobuf encoding into objects.
 
 Format: kubernetes.io, "Kubernetes API Concepts" (Kubernetes Protobuf encoding): four bytes `k8s\0`, then a runtime.Unknown with
 apiVersion, kind and the object's own bytes.
@@ -23,11 +23,11 @@ _WRONG = (DecodeError, ValueError, KeyError, TypeError, OverflowError, Recursion
 
 
 class NotUnderstoodError(Exception):
-    """These bytes are more, or something else, than the messages that are known here say."""
+    """The bytes do not match the known message types, or contain unknown fields."""
 
 
 def decode(body: bytes) -> Object:
-    """One object, or a list. Raises NotUnderstoodError."""
+    """Decode one object or a list. Raises NotUnderstoodError."""
     try:
         return _decoded(body)
     except _WRONG as error:
@@ -35,7 +35,7 @@ def decode(body: bytes) -> Object:
 
 
 def decode_event(frame: bytes) -> Object:
-    """One frame of a watch: a WatchEvent without an envelope. Raises NotUnderstoodError."""
+    """Decode one frame of a watch, which is a WatchEvent without an envelope. Raises NotUnderstoodError."""
     try:
         event = _parse(_known(f"{META}.WatchEvent"), frame)
         return {"type": event.type, "object": embedded(event.object)}
@@ -78,7 +78,7 @@ def _converter() -> Converter:
 
 
 def embedded(message: Any) -> Any:
-    """An object in bytes: JSON, or protobuf in its envelope."""
+    """Decode an object that is embedded as bytes, either as JSON or as protobuf in its envelope."""
     raw: bytes = message.raw
     if raw.startswith(MAGIC):
         return _decoded(raw)

@@ -31,7 +31,7 @@ class _Packed(msgspec.Struct):
 
 
 class Descriptions:
-    """Message types by apiVersion and kind. Those of a group are made when they are first asked for. Thread-safe."""
+    """The message types by apiVersion and kind. A group's types are loaded on first use. Thread-safe."""
 
     def __init__(self, data: bytes) -> None:
         packed = msgspec.msgpack.decode(gzip.decompress(data), type=_Packed)
@@ -43,7 +43,7 @@ class Descriptions:
         self._added: set[str] = set()
 
     def kind(self, api_version: str, kind: str) -> Descriptor | None:
-        """The message of a kind, if there is one. What every group has (Status) is among those of meta/v1."""
+        """Return the message type of a kind, or None. Kinds common to all groups, such as Status, are found in meta/v1."""
         for package in (self.groups.get(api_version), META):
             found = self.message(f"{package}.{kind}") if package else None
             if found:
@@ -51,7 +51,7 @@ class Descriptions:
         return None
 
     def message(self, name: str) -> Descriptor | None:
-        """The message of a whole name, if there is one."""
+        """Return the message type with the given fully qualified name, or None."""
         with self._lock:
             try:
                 self._add_file(self._names[name.rpartition(".")[0]])
@@ -61,7 +61,7 @@ class Descriptions:
             return found
 
     def traits_of(self, message: Descriptor) -> dict[int, str]:
-        """What is to be done with fields that are empty, by number; see `convert`."""
+        """Return how the empty fields of a message are converted, by field number; see `convert`."""
         return self.traits.get(message.full_name, {})
 
     def _add_file(self, name: str) -> None:
@@ -76,5 +76,5 @@ class Descriptions:
 
 @cache
 def descriptions() -> Descriptions:
-    """Those that this version has."""
+    """Load the message types that ship with this version of sloth."""
     return Descriptions((resources.files(__package__) / "kinds.gz").read_bytes())

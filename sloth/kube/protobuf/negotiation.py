@@ -17,13 +17,13 @@ _LENGTH = 4  # bytes before each frame of a watch, big-endian (apimachinery, pkg
 
 
 class Negotiation:
-    """The kinds that one client reads as protobuf."""
+    """Tracks which kinds one client reads as protobuf."""
 
     def __init__(self) -> None:
         self._json_only: set[str] = set()
 
     def prefer(self, request: Request) -> Request:
-        """A read of objects, asking for protobuf first; other requests as they are."""
+        """Make a request that reads objects ask for protobuf first. Other requests are returned unchanged."""
         if request.method != "GET" or request.headers.get("Accept") != JSON:
             return request
         kind = subject_of(request).kind
@@ -54,7 +54,7 @@ class Frames:
         """False after a frame that could not be read: the watch must go on from there as JSON."""
 
     def feed(self, data: bytes) -> bytes:
-        """The events that are complete with these bytes."""
+        """Consume `data`, and return the events that are now complete as lines of JSON."""
         if self._is_json is None and data:
             self._is_json = data.startswith(b"{")  # as a length that would be 2 GB
         if self._is_json:

@@ -1,4 +1,4 @@
-"""Messages that JSON shows as something else than an object: times, quantities, numbers or text, JSON within.
+"""Converts the messages whose JSON form is not an object: times, quantities, int-or-string values and embedded JSON.
 
 Forms: the MarshalJSON methods of k8s.io/apimachinery (meta/v1 Time, MicroTime, Duration, FieldsV1; api/resource Quantity;
 util/intstr IntOrString; runtime RawExtension) and k8s.io/apiextensions-apiserver (JSON, JSONSchemaPropsOr…).
@@ -18,7 +18,7 @@ _START = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 def quantity(message: Any) -> str:
-    """As it was written."""
+    """Return a Quantity as the string in which it was written."""
     text: str = message.string
     return text or "0"
 
@@ -29,17 +29,17 @@ def _moment(seconds: int) -> str:
 
 
 def time(message: Any) -> str | None:
-    """RFC 3339 to the second, in UTC; none is the zero time."""
+    """Format a Time as RFC 3339 in UTC, to the second. The zero time gives None."""
     return f"{_moment(message.seconds)}Z" if message.ListFields() else None
 
 
 def micro_time(message: Any) -> str | None:
-    """RFC 3339 to the microsecond, in UTC; none is the zero time."""
+    """Format a MicroTime as RFC 3339 in UTC, to the microsecond. The zero time gives None."""
     return f"{_moment(message.seconds)}.{message.nanos // 1000:06}Z" if message.ListFields() else None
 
 
 def duration(message: Any) -> str:
-    """As Go writes durations (pkg.go.dev, time, Duration.String): `1h2m3.5s`, `1.5ms`."""
+    """Format a Duration as Go does (pkg.go.dev, time, Duration.String): `1h2m3.5s`, `1.5ms`."""
     total: int = message.duration
     sign, total = ("-", -total) if total < 0 else ("", total)
     for unit, size in (("ns", 1), ("µs", 1_000), ("ms", 1_000_000)):
@@ -59,18 +59,18 @@ def _decimal(value: int, size: int) -> str:
 
 
 def int_or_string(message: Any) -> int | str:
-    """Whichever it is."""
+    """Return the integer or the string that an IntOrString holds."""
     found: int | str = message.strVal if message.type else message.intVal
     return found
 
 
 def fields(message: Any) -> Any:
-    """JSON in bytes."""
+    """Decode the JSON bytes of a FieldsV1 message."""
     return _json(message.Raw)
 
 
 def within(message: Any) -> Any:
-    """JSON in bytes."""
+    """Decode the bytes of an apiextensions JSON message."""
     return _json(message.raw)
 
 
@@ -79,7 +79,7 @@ def _json(raw: bytes) -> Any:
 
 
 def schema_or_array(schema: Take) -> Take:
-    """One schema, or several."""
+    """Return a converter for a message that holds either one schema or a list of schemas."""
 
     def take(message: Any) -> Any:
         return [schema(each) for each in message.jSONSchemas] or (schema(message.schema) if message.HasField("schema") else None)
@@ -88,12 +88,12 @@ def schema_or_array(schema: Take) -> Take:
 
 
 def schema_or_bool(schema: Take) -> Take:
-    """A schema, or yes or no."""
+    """Return a converter for a message that holds either a schema or a boolean."""
     return lambda message: schema(message.schema) if message.HasField("schema") else message.allows
 
 
 def schema_or_texts(schema: Take) -> Take:
-    """A schema, or names of properties."""
+    """Return a converter for a message that holds either a schema or a list of property names."""
 
     def take(message: Any) -> Any:
         return list(message.property) or (schema(message.schema) if message.HasField("schema") else None)
@@ -102,5 +102,5 @@ def schema_or_texts(schema: Take) -> Take:
 
 
 def items(message: Any) -> list[Any]:
-    """A list that is a message of its own, so that there can be none."""
+    """Unwrap a list that is a message of its own so that the list can be absent."""
     return list(message.items)

@@ -1,4 +1,4 @@
-"""WebSocket messages whose first byte is a channel, without I/O: bytes in, pieces out, bytes to send in `outgoing`.
+"""Parses and writes WebSocket messages whose first byte is a channel number, without I/O. `outgoing` holds bytes to send.
 
 Frames are wsproto's (RFC 6455). The channels are those of the API server (kubernetes: apimachinery, pkg/util/httpstream/wsstream,
 package documentation); a message longer than a frame comes piece by piece, so that nothing large is ever held.
@@ -40,7 +40,7 @@ class Piece(NamedTuple):
 
 
 class Channels:
-    """One WebSocket after its handshake. `over` says that nothing more comes, `reason` why, where the other side said it."""
+    """One WebSocket after its handshake. `over` is true when no more data arrives; `reason` is the peer's reason, if given."""
 
     def __init__(self, *, server: bool = False) -> None:
         self._frames = Connection(ConnectionType.SERVER if server else ConnectionType.CLIENT)
@@ -52,7 +52,7 @@ class Channels:
         self.reason = ""
 
     def feed(self, data: bytes) -> list[Piece]:
-        """What came; no bytes mean that the connection has ended."""
+        """Parse received bytes and return the pieces in them. Empty `data` means that the connection has ended."""
         if self.over:
             return []
         if not data:
@@ -101,8 +101,10 @@ class Channels:
                 self._send(BytesMessage(payload))
 
     def _masked(self, payload: bytes) -> None:
-        """A client's frame (RFC 6455, 5.2 and 5.3). As wsproto makes it, with two copies of the data instead of eight: those
-        took as much time as all the rest of an upload.
+        """Queue a masked client frame (RFC 6455, 5.2 and 5.3).
+
+        The result equals wsproto's, but the data is copied twice instead of eight times. Those copies took as long as the rest of
+        an upload.
         """
         size = len(payload)
         length = (
@@ -118,11 +120,11 @@ class Channels:
             self.outgoing += XorMaskerSimple(key).process(bytearray(payload))
 
     def ping(self) -> None:
-        """Queue a frame that carries nothing."""
+        """Queue a ping frame."""
         self._send(Ping())
 
     def close(self) -> None:
-        """Queue the end of the conversation."""
+        """Queue a close frame."""
         self._send(CloseConnection(CloseReason.NORMAL_CLOSURE))
 
     def _send(self, event: Event) -> None:
@@ -133,6 +135,6 @@ class Channels:
 
 
 def _joined(raw: Iterable[_Raw]) -> list[Piece]:
-    """Neighbours of one channel as one piece: servers send many small frames, and each piece costs its reader something."""
+    """Join adjacent data of one channel into one piece. Servers send many small frames, and each piece costs the reader time."""
     by_channel = itertools.groupby(raw, key=operator.itemgetter(0))
     return [Piece(channel, b"".join(data for _, data in parts)) for channel, parts in by_channel]

@@ -1,4 +1,4 @@
-"""Copies to and from a container by its `tar`: what both clients share."""
+"""Implements the parts of a file copy to or from a container's `tar` that the sync and the async client share."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _CHANGED = re.compile(rb"changed as we read it|removed before we read it")
 
 @dataclass(frozen=True, slots=True)
 class Copied:
-    """What was copied. `left_out`: names that were not, with the reason of each."""
+    """The result of a copy. `left_out` lists the names that were not copied, each with the reason."""
 
     files: int
     bytes: int
@@ -36,7 +36,7 @@ class Copied:
 
 
 def split(path: str) -> tuple[str, str]:
-    """The folder of a path in a container, and the last part of it. Raises UsageError: there is none."""
+    """Split a container path into its directory and its last component. Raises UsageError if the path is empty or invalid."""
     if not path or "\0" in path:
         raise UsageError("kube/copy-path", "the path in the pod is missing", hint="fill in `sloth kube cp POD:/PATH LOCAL`")
     folder, name = posixpath.split(posixpath.normpath(path))
@@ -48,7 +48,7 @@ def split(path: str) -> tuple[str, str]:
 
 
 def ends(source: str | Path, target: str | Path) -> tuple[str, str, str | None, Path]:
-    """Pod, path in it, its namespace if one is named, and the path here. Raises UsageError."""
+    """Return the pod, the path in the pod, the namespace (if given) and the local path of a copy. Raises UsageError."""
     away, here = (target, source) if isinstance(source, Path) else (source, target)
     found = None if isinstance(away, Path) else _REMOTE.fullmatch(away)
     if found is None or not isinstance(here, Path):
@@ -61,7 +61,7 @@ def ends(source: str | Path, target: str | Path) -> tuple[str, str, str | None, 
 
 
 class Fetch:
-    """From a container: run `command`, give `take` its output, and `finish` its exit code."""
+    """A copy from a container: run `command`, pass its output to `take`, and pass its exit code to `finish`."""
 
     def __init__(self, source: str, target: Path, *, follow: bool, progress: Progress | None) -> None:
         folder, name = split(source)
@@ -77,7 +77,7 @@ class Fetch:
         self.extraction = Extraction(whole.parent, whole.name, name)
 
     def take(self, piece: Piece) -> None:
-        """A piece of output. Raises KubernetesError."""
+        """Process one piece of tar's output. Raises KubernetesError."""
         if piece.channel != STDOUT:
             self._stderr += piece.data[: max(0, _MUCH - len(self._stderr))]
             return
@@ -87,7 +87,7 @@ class Fetch:
             self.progress(self.extraction.bytes)
 
     def finish(self, code: int) -> Copied:
-        """The end. Raises KubernetesError."""
+        """Check tar's exit code, complete the extraction, and return what was copied. Raises KubernetesError."""
         moving = code == 1 and _CHANGED.search(self._stderr)
         if code and not moving:
             raise failed(self.source, code, bytes(self._stderr))
@@ -98,7 +98,7 @@ class Fetch:
 
 
 class Send:
-    """To a container: run `command`, and meanwhile `ask`, whose answer says how to name the `blocks` that `command` reads."""
+    """A copy to a container: run `command` with `blocks` as input. The command `ask` tests whether the target is a directory."""
 
     def __init__(self, source: str | Path, target: str, *, follow: bool, preserve: bool = True) -> None:
         contents, source = isinstance(source, str) and posixpath.basename(source) == ".", Path(source)
@@ -114,7 +114,7 @@ class Send:
         self._stderr = bytearray()
 
     def blocks(self, progress: Progress | None, *, folder: bool) -> Iterator[bytes]:
-        """The input for the command; `folder`: the target is one, so the copy goes into it. Raises UsageError."""
+        """Yield the tar stream. With `folder`, the target is a directory and the copy goes into it. Raises UsageError."""
         self._pack.name = f"./{self._last}/{self._name}" if folder else f"./{self._last}"
         for block in self._pack:
             yield block
@@ -122,11 +122,11 @@ class Send:
                 progress(self._pack.bytes)
 
     def take(self, piece: Piece) -> None:
-        """A piece of output: what tar has to say."""
+        """Store one piece of tar's output, for error messages."""
         self._stderr += piece.data[: max(0, _MUCH - len(self._stderr))]
 
     def idle(self) -> None:
-        """Nothing moves any more, or the connection is gone. Raises KubernetesError if tar has complained before.
+        """Handle a stalled or lost connection. Raises KubernetesError if tar has printed an error before.
 
         kubelet and containerd may never tell that a command has ended which did not read all of its input (seen with 1.36.3 and
         2.4.2; kubectl waits for ever).
@@ -135,19 +135,19 @@ class Send:
             raise failed(self.target, 0, bytes(self._stderr))
 
     def finish(self, code: int) -> Copied:
-        """The end. Raises KubernetesError."""
+        """Check tar's exit code, and return what was copied. Raises KubernetesError."""
         if code:
             raise failed(self.target, code, bytes(self._stderr))
         return Copied(self._pack.files, self._pack.bytes, tuple(self._pack.left_out))
 
 
 def said(text: bytes) -> str:
-    """What a program of a container said, fit for a terminal."""
+    """Decode the output of a container's program, and make the text safe to print in a terminal."""
     return "\n".join(printable(line) for line in text.decode("utf-8", "replace").splitlines())
 
 
 def failed(path: str, code: int, text: bytes) -> KubernetesError:
-    """The failure of `tar` itself."""
+    """Build the error for a failure of `tar` in the container."""
     return KubernetesError(
         "kube/copy-failed",
         f"`tar` in the container failed with exit code {code}" if code else "`tar` in the container stopped responding",
@@ -157,7 +157,7 @@ def failed(path: str, code: int, text: bytes) -> KubernetesError:
 
 
 def explained(error: SlothError, pod: str, sending: Send | None = None) -> SlothError:
-    """The failure of a copy: most often there is no `tar`. What tar said before the connection ended is the better reason."""
+    """Return a more specific error for a failed copy: usually `tar` is missing. Tar's own message beats a connection error."""
     if sending and isinstance(error, ConnectError):
         try:
             sending.idle()

@@ -1,4 +1,4 @@
-"""Port forwarding for the sync client: the async one on a thread, because it continues while the program does other things."""
+"""Forwards ports for the sync client. It runs the async forwarder in a thread, so that the program can do other work."""
 
 from __future__ import annotations
 
@@ -16,8 +16,7 @@ if TYPE_CHECKING:
 
 
 class Forwarder:
-    """Forwarded ports, until `close`. `ports` are the local ones in the order of what was asked for, `pod` is where they lead,
-    to its `targets`.
+    """Forwards local ports until `close`. `ports` are the local ports in the requested order, `targets` the ports of `pod`.
 
     It is seen by the observers of the client, but has connections of its own. `failed` is told, in that thread, what single
     connections met. Raises ApiError, KubernetesError, UsageError when it is made.
@@ -50,7 +49,7 @@ class Forwarder:
 
     @classmethod
     def begin(cls, client: Core, what: str, ports: Sequence[str | int], **settings: Any) -> Forwarder:
-        """One that listens. Raises ApiError, KubernetesError, UsageError."""
+        """Create a forwarder that is already listening. Raises ApiError, KubernetesError, UsageError."""
         return cls(client, what, ports, **settings)
 
     def _run(self, work: Coroutine[None, None, None]) -> None:
@@ -82,7 +81,7 @@ class Forwarder:
         self.close()
 
     def close(self) -> None:
-        """Listen no more, and end every connection."""
+        """Stop listening, and close every connection."""
         if self._loop and self._stop and self._thread.is_alive():
             self._loop.call_soon_threadsafe(self._stop.set)
         self._thread.join()

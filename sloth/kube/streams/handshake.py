@@ -16,7 +16,7 @@ _GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
 
 class Upgrade(Request, frozen=True):
-    """A request that turns its connection into a WebSocket. `again`: whether it may be sent a second time, unanswered."""
+    """A request that turns its connection into a WebSocket. `again`: whether it may be resent if there was no response."""
 
     protocols: tuple[str, ...] = ()
     key: str = msgspec.field(default_factory=lambda: base64.b64encode(os.urandom(16)).decode())
@@ -24,12 +24,12 @@ class Upgrade(Request, frozen=True):
 
     @property
     def repeatable(self) -> bool:
-        """A command must not run twice, though it is asked for by GET."""
+        """Whether the request may be resent. A command must not run twice, although its request is a GET."""
         return self.again
 
 
 def upgrade(path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str], what: str, *, again: bool = False) -> Upgrade:
-    """The request, its headers included."""
+    """Build a WebSocket upgrade request, including its headers."""
     bare = Upgrade("GET", path, tuple(query), what=what, protocols=tuple(protocols), again=again)
     return bare.with_headers(
         {
@@ -43,12 +43,12 @@ def upgrade(path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str
 
 
 def accepting(key: str) -> str:
-    """What the server answers to a key."""
+    """Return the `Sec-WebSocket-Accept` value with which the server must respond to `key`."""
     return base64.b64encode(hashlib.sha1((key + _GUID).encode(), usedforsecurity=False).digest()).decode()
 
 
 def agreed(request: Upgrade, status: int, headers: Mapping[str, str]) -> str:
-    """The protocol that both sides speak now. Names of headers are in lower case. Raises ConnectError."""
+    """Verify the handshake response, whose header names are lower case, and return the agreed protocol. Raises ConnectError."""
     protocol = headers.get("sec-websocket-protocol", "")
     right = headers.get("sec-websocket-accept") == accepting(request.key) and "websocket" in headers.get("upgrade", "").lower()
     if status != 101 or not right or protocol not in request.protocols:

@@ -1,4 +1,4 @@
-"""A socket that was upgraded, for the sync client: one thread at a time sends and receives, any thread may wake it.
+"""Wraps an upgraded socket for the sync client. One thread at a time sends and receives, and any thread may wake that thread.
 
 One thread, because a TLS connection must not be read and written by two at once; without blocking, because a peer that cannot
 write does not read either.
@@ -35,7 +35,7 @@ class Line:
         self.over = False
 
     def send(self, out: bytearray) -> None:
-        """Send as much as goes; what was sent is taken from `out`."""
+        """Send as many bytes as possible without blocking, and remove the sent bytes from `out`."""
         while (self._half_sent or out) and not self.over:
             if not self._half_sent:
                 # TLS wants the very same bytes again after it could not send them.
@@ -52,7 +52,7 @@ class Line:
             self._half_sent = self._half_sent[sent:]
 
     def receive(self) -> bytes | None:
-        """What came; nothing at the end of the connection (`over`), None if there is nothing yet."""
+        """Return the received bytes: empty at the end of the connection (`over`), or None if nothing has arrived yet."""
         if self._early:
             early, self._early = self._early, b""
             return early
@@ -76,11 +76,11 @@ class Line:
 
     @property
     def waiting(self) -> int:
-        """Bytes that were taken and not sent yet."""
+        """The number of bytes that were accepted but not sent yet."""
         return len(self._half_sent)
 
     def wait(self, seconds: float | None, *, writing: bool) -> None:
-        """Until something may have come, `wake` was called, or what waits can be sent. None waits for ever."""
+        """Block until data may have arrived, `wake` is called, or pending data can be sent. With None, there is no timeout."""
         if self.over:
             return
         poll = select.poll()
@@ -110,7 +110,7 @@ class Line:
 
 
 def keep_alive(sock: socket.socket) -> None:
-    """Have the system find out that the peer is gone, on a connection that may be silent for hours.
+    """Enable TCP keepalive, so that the system detects a dead peer on a connection that may be idle for hours.
 
     A socket of this machine, which a `Route` may give, has its own way to know.
     """

@@ -1,4 +1,4 @@
-"""Ports of this machine that lead into a pod: a listening socket each, a WebSocket for every connection. For one event loop."""
+"""Forwards local ports to a pod in one event loop: one listening socket per port, and one WebSocket per connection."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Mapping:
 
 
 def mapping(text: str | int) -> Mapping:
-    """`8080`, `8080:80`, `:80` and `0:80` (any free port), `8080:http`. Raises UsageError."""
+    """Parse a port mapping: `8080`, `8080:80`, `8080:http`, or `:80` and `0:80` for any free port. Raises UsageError."""
     found = _PAIR.fullmatch(str(text))
     local = found["here"] if found else None
     if not found or int(local or 0) > 65535 or (found["there"].isdigit() and not 0 < int(found["there"]) < 65536):
@@ -45,8 +45,10 @@ def mapping(text: str | int) -> Mapping:
 
 
 class Listener:
-    """The sockets. `ports` are the local ones, in the order of what was asked for, `targets` the pod's; `failed` is told what
-    single connections met.
+    """The listening sockets of a port forward.
+
+    `ports` are the local ports in the requested order, and `targets` are the pod's ports. `failed` receives the errors of
+    individual connections.
 
     When the pod is gone, the next connection looks for its successor, which a workload or a service has.
     """
@@ -71,7 +73,7 @@ class Listener:
         address: str,
         failed: Callable[[SlothError], None] | None,
     ) -> Listener:
-        """One that listens. Raises ApiError, KubernetesError, UsageError."""
+        """Create a listener that is already listening. Raises ApiError, KubernetesError, UsageError."""
         made = cls(client, failed)
         await made.listen(what, ports, namespace, address)
         return made
@@ -104,7 +106,7 @@ class Listener:
             ) from error
 
     async def _dial(self, at: int, namespace: str | None) -> tuple[AsyncSession, Port]:
-        """A connection to the port; to that of the pod's successor, if the pod is gone. Raises SlothError."""
+        """Connect to the pod's port, or to the port of the pod's replacement if the pod is gone. Raises SlothError."""
         try:
             return await self._opened(at, namespace)
         except ApiError as error:
@@ -140,7 +142,7 @@ class Listener:
                 await writer.wait_closed()
 
     async def close(self) -> None:
-        """Listen no more, and end every connection."""
+        """Stop listening, and close every connection."""
         for server in self._servers:
             server.close()
         for task in tuple(self._open):
@@ -151,7 +153,7 @@ class Listener:
 
 
 async def carry(session: AsyncSession, port: Port, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Both directions, until the pod's side ends or the local side has gone and the pod's is silent."""
+    """Relay data in both directions, until the pod's side ends, or the local side has ended and the pod's side is idle."""
     out = asyncio.ensure_future(_out(session, port, reader))
     back = asyncio.ensure_future(session.take())
     try:

@@ -1,4 +1,4 @@
-"""A file or folder of this machine as a tar stream, in GNU's form, which every `tar` reads."""
+"""Writes a local file or directory as a tar stream in the GNU format, which every `tar` reads."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _RECORD = 512
 
 
 class Pack:
-    """Iterating gives the stream. `follow`: what links lead to, instead of the links. What cannot be sent is in `left_out`."""
+    """An iterable tar stream. With `follow`, the targets of links are sent instead of links. `left_out` lists skipped paths."""
 
     def __init__(self, source: Path, name: str, *, follow: bool = False) -> None:
         self.source, self.name = source, name
@@ -25,7 +25,7 @@ class Pack:
         self._seen: set[tuple[int, int]] = set()  # folders on the way down: a link may lead back up
 
     def __iter__(self) -> Iterator[bytes]:
-        """Blocks. Raises UsageError: a file cannot be read."""
+        """Yield the blocks of the tar stream. Raises UsageError if a file cannot be read."""
         held = bytearray()
         for piece in self._parts(self.source, self.name):
             if len(held) + len(piece) < FRAME:
@@ -65,7 +65,7 @@ class Pack:
         self._seen.discard(folder)
 
     def _contents(self, path: Path, size: int) -> Iterator[bytes]:
-        """Exactly as many bytes as the header says, though the file may be changing right now."""
+        """Yield exactly as many bytes of the file as its header states, even if the file is changing."""
         with path.open("rb", buffering=0) as stream:
             left = size
             while left:
@@ -81,7 +81,7 @@ class Pack:
 
 
 def _info(path: Path, name: str, found: os.stat_result) -> tarfile.TarInfo | None:
-    """The header. Owners are not sent: the user ids of this machine mean nothing in a container."""
+    """Build the tar header for a path. Owners are left out, because this machine's user ids mean nothing in a container."""
     info = tarfile.TarInfo(name)
     info.mode, info.mtime = stat.S_IMODE(found.st_mode), int(found.st_mtime)
     if stat.S_ISREG(found.st_mode):

@@ -1,4 +1,4 @@
-"""Requests for streams into pods, and which container and port they mean."""
+"""Builds the requests for streams into pods, and resolves the pod and port that a request refers to."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.kube.wire import Object
 
 @dataclass(frozen=True, slots=True)
 class ExecOptions:
-    """What is wanted of a container: a command (exec) or, without one, its main process (attach)."""
+    """The options for running a command in a container (exec) or, without a command, attaching to its main process."""
 
     command: tuple[str, ...] = ()
     container: str = ""
@@ -26,7 +26,7 @@ class ExecOptions:
     tty: bool = False
 
     def query(self, container: str) -> list[tuple[str, str]]:
-        """As query parameters (kubernetes.io, API reference, PodExecOptions). A terminal has no stderr of its own."""
+        """Return the options as query parameters (API reference, PodExecOptions). A terminal has no separate stderr."""
         flags = (("stdin", self.stdin), ("stdout", True), ("stderr", not self.tty), ("tty", self.tty))
         words = [("command", word) for word in self.command] + [("container", container)]
         return words + [(name, "true") for name, wanted in flags if wanted]
@@ -45,7 +45,7 @@ def port_request(pods: Resource, place: str, name: str, number: int) -> Upgrade:
 
 
 def best(pods: Sequence[Object]) -> Object | None:
-    """The pod to talk to: ready, else running, else any; none that is being deleted."""
+    """Choose the pod to connect to: a ready pod, else a running pod, else any. Pods that are being deleted are skipped."""
     return max((pod for pod in pods if not pod["metadata"].get("deletionTimestamp")), key=_fitness, default=None)
 
 
@@ -55,13 +55,13 @@ def _fitness(pod: Object) -> tuple[bool, bool, str]:
 
 
 def selector(item: Object) -> str:
-    """The label selector in an object's spec, in words: a LabelSelector of a workload, a plain map of a service."""
+    """Format the selector in an object's spec as a query string: a workload's LabelSelector, or a Service's plain map."""
     found: Mapping[str, Any] = (item.get("spec") or {}).get("selector") or {}
     return selector_text(dict(found) if found.keys() & {"matchLabels", "matchExpressions"} else {"matchLabels": found})
 
 
 def target_port(item: Object, pod: Object, wanted: str) -> int:
-    """The number of a pod's port that `wanted` means: a number, a name of a container's port, or a port of the service `item`.
+    """Resolve `wanted` to a pod's port number. It may be a number, a container port's name, or a port of the Service `item`.
 
     Raises KubernetesError.
     """

@@ -1,4 +1,4 @@
-"""One connection to a port of a pod, without I/O.
+"""Implements the protocol for one forwarded connection to a port of a pod, without I/O.
 
 `v4.channel.k8s.io` with the port in the query: channel 0 is data, channel 1 an error in words; the first two bytes of both are
 the port, little endian (kubernetes: cri-streaming, pkg/streaming/portforward/websocket.go). One WebSocket is one connection.
@@ -15,7 +15,7 @@ _LONG = 4096  # characters of an error
 
 
 class Port:
-    """The client's side. `outgoing` is to be sent; `over` says that no more comes."""
+    """The client side of one forwarded connection. `outgoing` holds the bytes to send; `over` is true when no more arrive."""
 
     def __init__(self, what: str) -> None:
         self.channels = Channels()
@@ -30,7 +30,7 @@ class Port:
         return self.channels.over
 
     def feed(self, data: bytes) -> list[Piece]:
-        """What the pod's server sent. No bytes mean that the connection has ended."""
+        """Parse received bytes and return the data that the pod sent. Empty `data` means that the connection has ended."""
         pieces = []
         for channel, received in self.channels.feed(data):
             if channel not in self._heads:
@@ -54,7 +54,7 @@ class Port:
         self.channels.close()
 
     def check(self) -> None:
-        """Nothing, if the connection ended as connections do. Raises ConnectError: nobody listens there, for one."""
+        """Raise ConnectError if the connection ended with an error, for example because nothing listens on the port."""
         if self._error:
             raise ConnectError(
                 "kube/port-refused",

@@ -27,7 +27,7 @@ class Done:
 
 
 class Process:
-    """A command under way. Iterating gives pieces of its output (channel 1 is stdout, 2 is stderr) until it ends.
+    """A running command. Iterating yields pieces of its output (channel 1 is stdout, 2 is stderr) until the command ends.
 
     All methods may be called from any thread. Leaving it early does not end the command: containers know no hang-up.
     """
@@ -59,20 +59,20 @@ class Process:
         return self._session.line.bell
 
     def write(self, data: bytes) -> None:
-        """Give it input; waits while more than 1 MiB of it is not sent yet."""
+        """Send input to the command. Blocks while more than 1 MiB of input is unsent."""
         self._session.order(partial(self._remote.stdin, data), len(data))
 
     def close_stdin(self) -> None:
-        """Tell it that the input has ended. Raises KubernetesError with servers before 1.30."""
+        """Signal the end of the command's input. Raises KubernetesError with servers before 1.30."""
         self._remote.may_end_input()
         self._session.order(self._remote.close_stdin)
 
     def resize(self, columns: int, rows: int) -> None:
-        """Tell its terminal a new size."""
+        """Set the size of the command's terminal."""
         self._session.order(partial(self._remote.resize, columns, rows))
 
     def feed(self, source: Source, idle: Callable[[], None] | None = None) -> Iterator[Piece]:
-        """Its output, while it gets this input and then the end of it. Raises KubernetesError.
+        """Send `source` as the command's input, then end the input, and yield the output meanwhile. Raises KubernetesError.
 
         `idle` is called whenever nothing has moved in either direction for IDLE seconds; what it raises ends the feeding.
         """
@@ -96,13 +96,13 @@ class Process:
                 idle()
 
     def wait(self) -> int:
-        """Its exit code, when it has ended; output that was not taken is dropped. Raises KubernetesError, ConnectError."""
+        """Wait for the command to end and return its exit code. Drops unread output. Raises KubernetesError, ConnectError."""
         for _ in self:
             pass
         return self._remote.code()
 
     def done(self, pieces: Iterable[Piece]) -> Done:
-        """All its output and its exit code. Raises KubernetesError, ConnectError."""
+        """Collect the output in `pieces`, and return it with the exit code. Raises KubernetesError, ConnectError."""
         kept = {STDOUT: bytearray(), STDERR: bytearray()}
         for piece in pieces:
             kept[piece.channel] += piece.data
@@ -114,7 +114,7 @@ class Process:
 
 
 def chunks(source: Source) -> Iterator[bytes]:
-    """Input in blocks."""
+    """Yield the input as non-empty blocks of bytes."""
     if isinstance(source, (bytes, bytearray)):
         yield from (bytes(source[at : at + FRAME]) for at in range(0, len(source), FRAME))
     elif hasattr(source, "read"):

@@ -15,7 +15,7 @@ from sloth.kube.streams.session_async import AsyncSession
 
 
 class AsyncProcess:
-    """A command under way. Iterating gives pieces of its output (channel 1 is stdout, 2 is stderr) until it ends.
+    """A running command. Iterating yields pieces of its output (channel 1 is stdout, 2 is stderr) until the command ends.
 
     One task may iterate while others write. Leaving it early does not end the command: containers know no hang-up.
     """
@@ -37,20 +37,20 @@ class AsyncProcess:
         return await self._session.take()
 
     async def write(self, data: bytes) -> None:
-        """Give it input; waits while more than 1 MiB of it is not sent yet."""
+        """Send input to the command. Waits while more than 1 MiB of input is unsent."""
         await self._session.order(partial(self._remote.stdin, data), len(data))
 
     async def close_stdin(self) -> None:
-        """Tell it that the input has ended. Raises KubernetesError with servers before 1.30."""
+        """Signal the end of the command's input. Raises KubernetesError with servers before 1.30."""
         self._remote.may_end_input()
         await self._session.order(self._remote.close_stdin)
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Tell its terminal a new size."""
+        """Set the size of the command's terminal."""
         await self._session.order(partial(self._remote.resize, columns, rows))
 
     async def feed(self, source: Source, idle: Callable[[], None] | None = None) -> AsyncIterator[Piece]:
-        """Its output, while it gets this input and then the end of it; `idle` as in `Process.feed`. Raises KubernetesError."""
+        """Send `source` as input, then end the input, and yield the output. See `Process.feed`. Raises KubernetesError."""
         self._remote.may_end_input()
         failed: list[BaseException] = []
         feeder = asyncio.ensure_future(self._feed(chunks(source), failed))
@@ -64,7 +64,7 @@ class AsyncProcess:
             await asyncio.gather(feeder, return_exceptions=True)
 
     async def _moving(self, idle: Callable[[], None] | None) -> Piece | None:
-        """The next piece; `idle` hears of it when nothing moves."""
+        """Return the next piece of output. Call `idle` whenever no data has moved in either direction for a while."""
         if not idle:
             return await self.take()
         coming = asyncio.ensure_future(self.take())
@@ -88,13 +88,13 @@ class AsyncProcess:
             await self.close()  # else it would wait for the rest for ever
 
     async def wait(self) -> int:
-        """Its exit code, when it has ended; output that was not taken is dropped. Raises KubernetesError, ConnectError."""
+        """Wait for the command to end and return its exit code. Drops unread output. Raises KubernetesError, ConnectError."""
         async for _ in self:
             pass
         return self._remote.code()
 
     async def done(self, pieces: AsyncIterator[Piece]) -> Done:
-        """All its output and its exit code. Raises KubernetesError, ConnectError."""
+        """Collect the output in `pieces`, and return it with the exit code. Raises KubernetesError, ConnectError."""
         kept = {STDOUT: bytearray(), STDERR: bytearray()}
         async for piece in pieces:
             kept[piece.channel] += piece.data

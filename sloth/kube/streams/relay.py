@@ -36,12 +36,12 @@ _EXTRA = "impersonate-extra-"
 
 
 class _RefusedError(Exception):
-    """Holds a status and the reason."""
+    """Rejects a relayed request. The arguments are the HTTP status and the reason."""
 
 
 @contextmanager
 def serve_relay(transport: Transport, tls: ssl.SSLContext, token: str, send_write: SendWrite | None = None) -> Iterator[str]:
-    """Yield the URL. Other users of this machine can reach the port, hence the token; client-go sends it only over TLS."""
+    """Run the relay and yield its URL. The token keeps other local users out; client-go sends a token only over TLS."""
     with closing(Upstream(transport, send_write)) as upstream, _Server(upstream, tls, token) as server:
         threading.Thread(target=server.serve_forever, args=[0.05], name="relay", daemon=True).start()
         try:
@@ -163,7 +163,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.write(answer.body)
 
     def _send_stream(self, stream: Stream) -> None:
-        """Copy the body. If it breaks, the last chunk is missing, so the program does not take it for complete."""
+        """Copy a streamed body. If the stream breaks, the final chunk is omitted, so the program sees an incomplete body."""
         head = stream.read_head()
         self._send_head(head.status, head.headers, {"Transfer-Encoding": "chunked"})
         watcher = threading.Thread(target=self._end_on_hangup, args=[stream], daemon=True)

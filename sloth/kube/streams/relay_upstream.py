@@ -29,13 +29,13 @@ class RelayedRequest(Request, frozen=True):
 
     @property
     def is_stream(self) -> bool:
-        """Whether the answer may be endless or large. A wrong yes costs only a connection."""
+        """Whether the response may be endless or large. A false positive costs only an extra connection."""
         segments = set(self.path.split("/"))
         return bool(segments & {"log", "proxy", "watch"}) or "watch" in dict(self.query)
 
 
 class _ReconnectOnly(Policy, frozen=True):
-    """Leaves it to the program to retry after an answer such as 429."""
+    """A policy that retries only broken connections. The program itself retries after a response such as 429."""
 
     def delay(self, request: Request, result: Answer | Broken, tried: int) -> float | None:
         return Policy.delay(self, request, result, tried) if isinstance(result, Broken) else None

@@ -1,4 +1,4 @@
-"""A command in a container (exec) or its main process (attach), without I/O: output in pieces, and in the end an exit code.
+"""Implements the protocol of exec and attach without I/O: it yields the output in pieces, and finally an exit code.
 
 Sources: kubernetes: apimachinery, pkg/util/remotecommand/constants.go (channels, versions of the protocol, causes of the status);
 KEP-4006 (v5: a message to channel 255 closes the channel that it names).
@@ -20,7 +20,7 @@ _NO_PROGRAM = ("executable file not found", "no such file or directory")
 
 
 class Remote:
-    """The client's side. `outgoing` is to be sent; `over` says that no more output comes, then `code` has the answer."""
+    """The client side of an exec or attach. `outgoing` holds the bytes to send. Once `over` is true, the exit code is known."""
 
     def __init__(self, protocol: str, what: str) -> None:
         self.channels = Channels()
@@ -36,7 +36,7 @@ class Remote:
         return self.channels.over
 
     def feed(self, data: bytes) -> list[Piece]:
-        """What the command wrote: pieces of STDOUT and STDERR. No bytes mean that the connection has ended."""
+        """Parse received bytes and return the pieces of stdout and stderr. Empty `data` means that the connection has ended."""
         pieces = []
         for piece in self.channels.feed(data):
             if piece.channel == STATUS:
@@ -46,12 +46,12 @@ class Remote:
         return pieces
 
     def stdin(self, data: bytes) -> None:
-        """Queue input. After the end of input it goes nowhere."""
+        """Queue input for the command. Input is dropped after stdin was closed."""
         if data and self._stdin_open and not self.over:
             self.channels.send(STDIN, data)
 
     def may_end_input(self) -> None:
-        """Nothing, if the server can be told that the input has ended. Raises KubernetesError."""
+        """Raise KubernetesError if the server's protocol version does not support closing stdin."""
         if not self.half_close:
             raise KubernetesError(
                 "kube/no-end-of-input",
@@ -72,11 +72,11 @@ class Remote:
             self.channels.send(RESIZE, json.dumps({"Width": columns, "Height": rows}).encode())
 
     def close(self) -> None:
-        """Queue the end of the conversation; the command may go on."""
+        """Queue the closing of the connection. The command may keep running."""
         self.channels.close()
 
     def code(self) -> int:
-        """The exit code. Raises KubernetesError (the command never ran), ConnectError (nobody knows how it ended)."""
+        """Return the exit code. Raises KubernetesError (the command never ran), ConnectError (its outcome is unknown)."""
         status = _parsed(bytes(self._status))
         if not status:
             raise ConnectError(
@@ -119,7 +119,7 @@ def _parsed(text: bytes) -> dict[str, Any]:
 
 
 def _exit_code(status: dict[str, Any]) -> int | None:
-    """The code in a status that says the command ended with one other than 0."""
+    """Return the non-zero exit code that a Status object reports, or None."""
     details = status.get("details")
     causes = details.get("causes") if isinstance(details, dict) else None
     for cause in causes if isinstance(causes, list) else ():

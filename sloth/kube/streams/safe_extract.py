@@ -1,4 +1,4 @@
-"""Entries of an archive that nobody vouches for, written below one place and nowhere else.
+"""Extracts the entries of an untrusted archive below one directory, and never outside of that directory.
 
 Every step down is an `open` relative to the folder above it that follows no link (openat, O_NOFOLLOW), so that neither a name nor
 a link of the archive, nor one that lies there already, leads out. Files appear whole, under a temporary name first.
@@ -21,7 +21,7 @@ _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class Extraction:
-    """Writes entries: those below `base` of the archive to `folder/name`. What is not taken is in `left_out`, with the reason.
+    """Writes the archive's entries below `base` to `folder/name`. `left_out` lists the skipped entries, with the reason.
 
     Modes are kept without set-id bits and without write access for others; owners are not kept. Raises KubernetesError.
     """
@@ -40,7 +40,7 @@ class Extraction:
         self._open: tuple[tuple[str, ...], int] = ((), os.dup(self._root))
 
     def take(self, received: Entry | bytes) -> None:
-        """An entry, or a piece of the contents of the last one."""
+        """Extract an entry, or write a piece of the current entry's contents."""
         try:
             if isinstance(received, bytes):
                 self._contents(received)
@@ -75,7 +75,7 @@ class Extraction:
             self._skip(entry, "neither a file, a directory nor a link")
 
     def _placed(self, name: str) -> tuple[str, ...]:
-        """Where an entry goes, as parts below the root. Raises KubernetesError: it wants to be elsewhere."""
+        """Return an entry's destination as path components below the root. Raises KubernetesError if the entry escapes."""
         given = [part for part in name.split("/") if part not in ("", ".")]
         if name.startswith("/") or ".." in given or "\0" in name or given[: len(self._base)] != self._base[: len(given)]:
             raise KubernetesError(
@@ -90,7 +90,7 @@ class Extraction:
         self.left_out.append((printable(entry.name), why))
 
     def _folder(self, parts: Sequence[str]) -> int:
-        """A handle of the folder, made if it is missing; good until the next call."""
+        """Return a handle of the directory, which is created if it is missing. The handle is valid until the next call."""
         wanted = tuple(parts)
         if self._open[0] == wanted:
             return self._open[1]
@@ -126,7 +126,7 @@ class Extraction:
             self._end()
 
     def _end(self) -> None:
-        """The file is whole: give it its mode, time and name."""
+        """Give the completely written file its mode, time and final name."""
         if self._file is None:
             return
         handle, folder, part, name, entry = self._file
@@ -149,7 +149,7 @@ class Extraction:
         self.files += 1
 
     def _hardlink(self, parts: tuple[str, ...], entry: Entry) -> None:
-        """A second name of a file that this very archive brought; of no other file."""
+        """Create a hard link, but only to a file that came from this same archive."""
         source = self._placed(entry.link)
         if source not in self._written or source == parts:
             self._skip(entry, f"a second name of a file that did not come: {printable(entry.link)}")
@@ -165,7 +165,7 @@ class Extraction:
         self.files += 1
 
     def finish(self) -> None:
-        """All came: give folders their modes and times, the deepest first."""
+        """Finish the extraction by setting the modes and times of the directories, deepest first."""
         try:
             for parts, entry in sorted(self._folders, key=lambda each: -len(each[0])):
                 handle = self._folder(parts)
@@ -175,7 +175,7 @@ class Extraction:
             raise self._failed(error) from error
 
     def close(self) -> None:
-        """Let go; a file that is not whole is not kept."""
+        """Close all handles, and delete a partly written file."""
         if self._file:
             handle, folder, part, *_ = self._file
             os.close(handle)
@@ -197,7 +197,7 @@ def _down(part: str, handle: int) -> int:
 
 
 def _clear(name: str, folder: int) -> None:
-    """Make room for a link. A folder is no room: the link fails then."""
+    """Remove an existing entry to make room for a link. A directory is kept, so that creating the link fails."""
     try:
         if not stat.S_ISDIR(os.stat(name, dir_fd=folder, follow_symlinks=False).st_mode):
             os.unlink(name, dir_fd=folder)
@@ -206,7 +206,7 @@ def _clear(name: str, folder: int) -> None:
 
 
 def stays(depth: int, target: str) -> bool:
-    """Whether a link that lies `depth` folders below the top of the copy (-1: is the top itself) leads to a place within it.
+    """Return whether a link `depth` directories below the top of the copy (-1: the top itself) points inside the copy.
 
     `..` may only come first: behind a name, which may be a link too, it could lead anywhere.
     """

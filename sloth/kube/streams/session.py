@@ -1,4 +1,4 @@
-"""Streams of the sync client: carries a state machine's bytes over a socket. Thread-safe: the thread that waits does the work."""
+"""Carries a state machine's bytes over a socket for the sync client. Thread-safe: whichever thread waits does the I/O."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ CLOSE_SECONDS = 1.0  # seconds for what is still to be sent when a stream is clo
 
 
 class Machine(Protocol):
-    """What `remote.Remote` and `ports.Port` have in common."""
+    """The interface of the protocol state machines for exec and for port forwarding."""
 
     channels: Channels
     outgoing: bytearray
@@ -31,20 +31,20 @@ class Machine(Protocol):
 
     @property
     def over(self) -> bool:
-        """Whether nothing more comes."""
+        """Whether no more data will arrive."""
 
     def feed(self, data: bytes) -> list[Piece]:
-        """What came."""
+        """Parse received bytes and return the pieces in them."""
 
     def close(self) -> None:
-        """Queue the end."""
+        """Queue the closing of the connection."""
 
 
 M = TypeVar("M", bound=Machine)
 
 
 class Session:
-    """One machine on one line. Iterating gives what comes, until the end."""
+    """Runs one protocol state machine over one socket. Iterating yields the received pieces until the stream ends."""
 
     def __init__(self, machine: Machine, line: Line) -> None:
         self.machine, self.line = machine, line
@@ -56,7 +56,7 @@ class Session:
         self._closed = False
 
     def order(self, work: Callable[[], None], size: int = 0) -> None:
-        """Have the machine do something: only the thread that drives may touch it. Waits while much is under way.
+        """Queue `work` for the thread that does the I/O, which alone may use the machine. Blocks while much data is unsent.
 
         Without a size it never waits, and may be called from a signal handler.
         """
@@ -81,7 +81,7 @@ class Session:
 
     @property
     def over(self) -> bool:
-        """Whether nothing more comes, but for what is held already."""
+        """Whether no more data will arrive. Buffered pieces may remain."""
         return self.machine.over or self._closed
 
     def take(self, seconds: float | None = None, low: int = -1) -> Piece | None:
@@ -102,7 +102,7 @@ class Session:
             yield piece
 
     def _drive(self, seconds: float | None, enough: Callable[[], bool]) -> None:
-        """One turn: send, receive, and wait if there was nothing. Another thread may be at it: then wait for that one."""
+        """Send and receive once, and wait if nothing arrived. If another thread is doing the I/O, wait for that thread."""
         if not self._turn.acquire(timeout=-1 if seconds is None else seconds):
             return
         try:
@@ -131,7 +131,7 @@ class Session:
         self.line.send(self.machine.outgoing)
 
     def close(self) -> None:
-        """End the connection, after what was ordered has been sent, if the other side takes it."""
+        """Close the connection after the queued data has been sent, provided that the peer accepts the data."""
         if self._closed:
             return
         if not self.machine.over:
@@ -146,7 +146,7 @@ class Session:
 
 
 def opened(transport: Transport, request: Upgrade, make: Callable[[str], M]) -> tuple[Session, M]:
-    """Upgrade, and a session of the machine for the protocol that was agreed on. Raises ApiError, ConnectError."""
+    """Upgrade a connection, and return a session and the state machine for the agreed protocol. Raises ApiError, ConnectError."""
     upgraded = transport.upgraded(request)
     try:
         machine = make(agreed(request, upgraded.status, upgraded.headers))

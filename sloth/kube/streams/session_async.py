@@ -24,7 +24,7 @@ PING = 20.0  # seconds. Load balancers end a connection that is silent for a min
 
 
 class AsyncSession:
-    """One machine on one connection. Iterating gives what comes, until the end; one task at a time may iterate."""
+    """Runs one protocol state machine over one connection. Iterating yields the received pieces, for one task at a time."""
 
     def __init__(self, machine: Machine, response: httpx2.Response) -> None:
         import httpcore2
@@ -49,7 +49,7 @@ class AsyncSession:
             self._pinging = asyncio.get_running_loop().call_later(PING, self._ping)
 
     async def order(self, work: Callable[[], None], size: int = 0) -> None:
-        """Have the machine do something, and send what came of it; with a size, waits while more than 1 MiB is under way."""
+        """Run `work` on the machine and send the resulting bytes. With `size`, wait while more than 1 MiB is unsent."""
         work()
         if size and len(self.machine.outgoing) <= HIGH:
             self._flush_soon()
@@ -59,7 +59,7 @@ class AsyncSession:
 
     @property
     def over(self) -> bool:
-        """Whether nothing more comes, but for what is held already."""
+        """Whether no more data will arrive. Buffered pieces may remain."""
         return self.machine.over or self._closed
 
     @property
@@ -84,7 +84,7 @@ class AsyncSession:
             yield piece
 
     def _flush_soon(self) -> None:
-        """Not at once: whoever reads must go on reading while something is on its way out."""
+        """Send the outgoing bytes in a background task, because the reader must keep reading while data is sent."""
         if any(not task.done() for task in self._replies):
             return
         task = asyncio.ensure_future(self._flush())
@@ -103,7 +103,7 @@ class AsyncSession:
                     self.machine.outgoing.clear()  # the other side went; what it said before is still to be read
 
     async def close(self) -> None:
-        """End the connection, after what was ordered has been sent, if the other side takes it."""
+        """Close the connection after the queued data has been sent, provided that the peer accepts the data."""
         if self._closed:
             return
         if not self.machine.over:
@@ -118,7 +118,7 @@ class AsyncSession:
 
 
 async def opened(transport: AsyncTransport, request: Upgrade, make: Callable[[str], M]) -> tuple[AsyncSession, M]:
-    """Upgrade, and a session of the machine for the protocol that was agreed on. Raises ApiError, ConnectError."""
+    """Upgrade a connection, and return a session and the state machine for the agreed protocol. Raises ApiError, ConnectError."""
     response = await transport.upgraded(request)
     try:
         machine = make(protocol_of(request, response))

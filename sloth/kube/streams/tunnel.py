@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Tunnel:
-    """Iterating gives what the pod's server sends, until the end. All methods may be called from any thread.
+    """A connection to a port of a pod. Iterating yields the received data until the connection ends. Thread-safe.
 
     There is no half close: a server that waits for the end of what it is sent never sees it before `close`.
     """
@@ -34,11 +34,11 @@ class Tunnel:
             yield data
 
     def send(self, data: bytes) -> None:
-        """Send; waits while more than 1 MiB is under way."""
+        """Send data to the pod. Blocks while more than 1 MiB is unsent."""
         self._session.order(partial(self._port.send, data), len(data))
 
     def receive(self, seconds: float | None = None) -> bytes:
-        """What came; nothing at the end, or if nothing came in that time. Raises ConnectError: nobody listens there."""
+        """Return the next data, or no bytes at the end or after `seconds`. Raises ConnectError if nothing listens there."""
         piece = self._session.take(seconds)
         if piece is None:
             self._port.check()
@@ -51,7 +51,7 @@ class Tunnel:
 
 
 class AsyncTunnel:
-    """The same for the async client. One task may receive while others send."""
+    """A connection to a port of a pod, for the async client. One task may receive while other tasks send."""
 
     def __init__(self, session: AsyncSession, port: Port) -> None:
         self._session, self._port = session, port
@@ -67,11 +67,11 @@ class AsyncTunnel:
             yield data
 
     async def send(self, data: bytes) -> None:
-        """Send; waits while more than 1 MiB is under way."""
+        """Send data to the pod. Waits while more than 1 MiB is unsent."""
         await self._session.order(partial(self._port.send, data), len(data))
 
     async def receive(self) -> bytes:
-        """What came; nothing at the end. Raises ConnectError: nobody listens there."""
+        """Return the next data, or no bytes at the end. Raises ConnectError if nothing listens on the port."""
         piece = await self._session.take()
         if piece is None:
             self._port.check()

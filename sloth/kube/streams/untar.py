@@ -1,4 +1,4 @@
-"""A tar stream read as it comes, without I/O and without trust: bytes in, entries and pieces of their contents out.
+"""Parses an untrusted tar stream incrementally and without I/O, into entries and pieces of their contents.
 
 The format: POSIX.1-1988 ustar, GNU's long names, pax headers (tar(5); pax, "ustar Interchange Format"). Single headers are read
 by `tarfile.TarInfo`, which checks their sum. `tarfile` itself wants to pull from a file, where here bytes are pushed.
@@ -37,7 +37,7 @@ class Entry:
 
 
 class Untar:
-    """The reader. `feed` gives each entry and behind it its contents in pieces; `finish` says whether all was there."""
+    """An incremental tar parser. `feed` returns each entry followed by its contents; `finish` checks for completeness."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -49,7 +49,7 @@ class Untar:
         self._ended = False
 
     def feed(self, data: bytes) -> list[Entry | bytes]:
-        """What came. Raises KubernetesError: this is no archive."""
+        """Parse `data`, and return the entries and pieces of content in it. Raises KubernetesError for an invalid archive."""
         if self._ended:
             return []
         found: list[Entry | bytes] = []
@@ -63,12 +63,12 @@ class Untar:
         return found
 
     def finish(self) -> None:
-        """Nothing, if the archive came whole. Raises KubernetesError."""
+        """Raise KubernetesError if the archive is incomplete."""
         if not self._ended:
             raise _bad("it ends in the middle")
 
     def _step(self, found: list[Entry | bytes]) -> bool:
-        """One part of the format; False if more bytes are needed for the next."""
+        """Parse the next part of the archive. Return False if more bytes are needed."""
         if self._ended:
             self._buffer.clear()
             return False
@@ -98,7 +98,7 @@ class Untar:
         return True
 
     def _collect(self) -> bool:
-        """The contents of a header that says more about the next entry."""
+        """Read the contents of a GNU or pax header that describes the next entry. Return False if more bytes are needed."""
         if len(self._buffer) < self._left + self._padding:
             return False
         text = bytes(self._buffer[: self._left])

@@ -21,7 +21,7 @@ _LABELS = ("cluster", "verb", "kind")
 
 
 class Metrics:
-    """An observer that counts. One may serve all clients of a process; `text` is what a scrape gets."""
+    """An observer that counts requests. One instance may serve all clients of a process; `text` returns the scrape output."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -35,11 +35,11 @@ class Metrics:
         self._latency = Histogram("request_seconds", "Time until the response, with pauses.", _LABELS, buckets=BUCKETS, **shared)
 
     def waits(self, about: About) -> bool:
-        """Never."""
+        """Return False, because this observer never blocks."""
         return False
 
     def begin(self, about: About) -> Begun:
-        """Count it as under way."""
+        """Count the request as in progress."""
         subject = about.subject
         labels = (about.connection.name or about.connection.server, subject.verb, subject.kind or "none")
         with self._lock:
@@ -59,8 +59,8 @@ class Metrics:
             self._waited.labels(*labels).inc(outcome.waited)
 
     def flush(self) -> None:
-        """Nothing is held back."""
+        """Do nothing, because nothing is buffered."""
 
     def text(self) -> str:
-        """Everything so far."""
+        """Return all metrics in Prometheus' text format."""
         return generate_latest(self._registry).decode()

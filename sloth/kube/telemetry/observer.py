@@ -14,7 +14,7 @@ from sloth.kube.wire import Request
 
 
 class About(msgspec.Struct, frozen=True):
-    """One request, what it is about, and whose it is. `plan` is the digest of the plan that it is a part of, if of one."""
+    """A request with its subject and connection. `plan` is the digest of the plan that the request belongs to, if any."""
 
     request: Request
     subject: Subject
@@ -23,7 +23,7 @@ class About(msgspec.Struct, frozen=True):
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """What came of it. `status` 0: there was no answer, and `error` says why; neither of them: it was given up half-way."""
+    """The result of a request. `status` 0 means no response, and `error` says why. With neither, the request was abandoned."""
 
     status: int = 0
     seconds: float = 0.0
@@ -39,27 +39,27 @@ class Outcome(msgspec.Struct, frozen=True):
 
 
 class Begun(msgspec.Struct, frozen=True):
-    """What an observer began: `end` is called once with the outcome, `headers` go with the request."""
+    """A started observation: `end` is called once with the outcome, and `headers` are added to the request."""
 
     end: Callable[[Outcome], None]
     headers: Mapping[str, str] = msgspec.field(default_factory=dict)
 
 
 class Observer(Protocol):
-    """Thread-safe; may be shared by clients of several clusters.
+    """Observes requests. An observer must be thread-safe, and may be shared by the clients of several clusters.
 
     One that has a true attribute `only_changes` is not asked about requests that only read. One that has a method
     `before_pause` is called between two attempts, and what that method raises ends the request.
     """
 
     def waits(self, about: About) -> bool:
-        """Whether `begin` and `end` may wait for a disk: an event loop gives them to a thread then."""
+        """Return whether `begin` and `end` may block on a disk. If so, an event loop runs them in a thread."""
         ...
 
     def begin(self, about: About) -> Begun | None:
-        """Before the request is sent; None: it is of no interest. What this raises keeps the request from being sent."""
+        """Start observing a request before it is sent, or return None to ignore it. An exception stops the request."""
         ...
 
     def flush(self) -> None:
-        """A client is closed: what is held back goes to its place now. May wait for a disk."""
+        """Write out buffered data when a client is closed. May block on a disk."""
         ...

@@ -15,7 +15,7 @@ from sloth.kube.telemetry.observer import About, Begun, Outcome
 
 
 def installed() -> bool:
-    """Whether spans can be made, found out without importing anything of it."""
+    """Return whether the OpenTelemetry SDK is installed, without importing the SDK."""
     try:
         return importlib.util.find_spec("opentelemetry.sdk") is not None
     except ModuleNotFoundError:
@@ -23,7 +23,7 @@ def installed() -> bool:
 
 
 class Spans:
-    """An observer that makes one span of each request, below the span that is current where it is made.
+    """An observer that creates one span for each request, as a child of the caller's current span.
 
     `provider` is a TracerProvider; without one, the program's own (`opentelemetry.trace.set_tracer_provider`).
     Raises ModuleNotFoundError where OpenTelemetry is missing: ask `installed`.
@@ -38,7 +38,7 @@ class Spans:
         self._tracer = trace.get_tracer("sloth.kube", __version__, tracer_provider=provider)
 
     def waits(self, about: About) -> bool:
-        """Never: exporters have threads of their own."""
+        """Return False, because exporters have their own threads."""
         return False
 
     def begin(self, about: About) -> Begun:
@@ -77,4 +77,4 @@ class Spans:
         span.end()
 
     def flush(self) -> None:
-        """Exporters are the program's own affair."""
+        """Do nothing, because the program manages its own exporters."""

@@ -14,7 +14,7 @@ from sloth.model.node import BY_DRAIN, HELD, NO_BALANCERS_LABEL, TO_BE_DELETED
 
 
 def get_exclusion(node: Map) -> str | None:
-    """Return the value of the node's label for load balancers."""
+    """Return the value of the label that excludes the node from load balancers, or None."""
     return part(part(node, "metadata"), "labels").get(NO_BALANCERS_LABEL)
 
 
@@ -36,7 +36,7 @@ def list_addresses(item: Map) -> list[str]:
 
 
 def list_external(services: Sequence[Map], nodes: Sequence[Map]) -> list[Map]:
-    """Leave out the Services that only publish the nodes' own addresses, as those of K3s' ServiceLB do."""
+    """Return the Services except those that publish only the nodes' own addresses, as K3s' ServiceLB does."""
     own = {each["address"] for node in nodes for each in parts(part(node, "status"), "addresses")}
     return [service for service in services if set(list_addresses(service)) - own]
 

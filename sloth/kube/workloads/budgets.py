@@ -1,4 +1,4 @@
-"""What keeps pods on a node: the disruption budgets that take them, and whose pods they are.
+"""Determines which disruption budgets keep pods on a node, and which workloads own those pods.
 
 Sources: the reference of policy/v1 PodDisruptionBudget, and kubernetes.io, "API-initiated Eviction".
 """
@@ -20,7 +20,7 @@ _BUILT_IN = (None, "v1", "apps/v1", "batch/v1")  # API versions of owners
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """A pod that is still there: whose it is in words ("" if nobody's), the budgets that keep it, and what else does."""
+    """A pod that a drain has not removed: its `owner` ("" if none), the `budgets` that block it, and any other reason."""
 
     pod: Object
     owner: str
@@ -30,12 +30,12 @@ class Held:
 
     @property
     def line(self) -> str:
-        """All of it, as evidence."""
+        """The pod, its owner and the reason as one line for an error's detail."""
         return f"{key_of(self.pod)} ({self.owner or 'of nobody'}): {'; '.join(map(_described, self.budgets)) or self.why}"
 
 
 def to_delete(pods: Sequence[Object], budgets: Mapping[str, Sequence[Object]], given_up: Collection[str]) -> list[Object]:
-    """The pods that the server would not evict, and that only budgets of `given_up` (`namespace/name`) keep.
+    """Return the pods that the server would not evict and that only the budgets in `given_up` (`namespace/name`) protect.
 
     A pod with more than one budget is never evicted, whatever they allow.
     """
@@ -49,7 +49,7 @@ def to_delete(pods: Sequence[Object], budgets: Mapping[str, Sequence[Object]], g
 
 
 def allowed(budget: Object) -> int:
-    """How many pods may go now."""
+    """Return the number of pods that the budget allows to be evicted now."""
     return (budget.get("status") or {}).get("disruptionsAllowed") or 0
 
 
@@ -91,7 +91,7 @@ def _described(budget: Object) -> str:
 
 
 def ending(pod: Object) -> str:
-    """Why a pod that was accepted for eviction is still there."""
+    """Explain why a pod still exists although its eviction was accepted."""
     meta = pod["metadata"]
     if meta.get("finalizers"):
         return f"held by finalizers: {', '.join(meta['finalizers'])}"

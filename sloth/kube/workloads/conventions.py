@@ -1,4 +1,4 @@
-"""Judges a kind without rules of its own, by what controllers usually write into a status.
+"""Determines the state of a kind that has no rules of its own, from what controllers usually write into a status.
 
 Conditions: kubernetes/community, api-conventions.md, "Typical status properties"; `Reconciling` and `Stalled`: kstatus;
 conditions for each parent, listener or ancestor: Gateway API, GEP-1364.
@@ -50,7 +50,7 @@ _LONGEST_PHASE = 120
 
 
 def judge_by_conventions(item: Map) -> State:
-    """Return the worst that its conditions and phases say."""
+    """Return the worst state that the object's conditions and phases indicate."""
     status = part(item, "status")
     if is_paused(item):
         return State("neutral", "Suspended")
@@ -76,7 +76,7 @@ def pick_worst(states: list[State]) -> State:
 
 
 def is_paused(item: Map) -> bool:
-    """Tell whether somebody has told its controller to leave it alone. Its status may then be old."""
+    """Tell whether the object's reconciliation is paused or suspended. The object's status may then be outdated."""
     if any(part(item, "spec").get(name) is True for name in ("suspend", "suspended", "paused", "pause")):
         return True
     for condition in list_maps(part(item, "status"), "conditions"):
@@ -93,7 +93,7 @@ def list_maps(holder: Map, name: str) -> list[Map]:
 
 
 def blame_condition(condition: Map, patience: float = 0) -> State:
-    """Return the state that an unmet condition causes. With `patience` it is under way."""
+    """Return the state that an unmet condition causes. With `patience`, the state is a warning about work in progress."""
     name = text(condition, "type")
     value = text(condition, "status")
     reason = text(condition, "reason")
@@ -155,7 +155,10 @@ def _judge_conditions(status: Map) -> Iterator[State]:
 
 
 def _judge_other_conditions(found: dict[str, Map]) -> Iterator[State]:
-    """Conditions about parts count only where none speaks for the whole. A rollout can fail while the whole is available."""
+    """Judge the conditions of components, unless a summary condition exists.
+
+    `Progressing` always counts, because a rollout can fail while the object is available.
+    """
     summed_up = any(name in found for name in _SUMMARIES)
     for name, condition in found.items():
         if text(condition, "status") != "False" or (summed_up and name != "Progressing"):
@@ -175,7 +178,7 @@ def _list_holders(status: Map) -> list[Map]:
 
 
 def _read_observed(holder: Map) -> int:
-    """Return the newest generation that it or its conditions have seen; 0 if none says."""
+    """Return the newest `observedGeneration` of `holder` and its conditions, or 0 if none has one."""
     seen = [mark.get("observedGeneration") for mark in (holder, *list_maps(holder, "conditions"))]
     return max((generation for generation in seen if isinstance(generation, int)), default=0)
 
@@ -207,7 +210,7 @@ def _judge_phases(status: Map) -> Iterator[State]:
 
 
 def judge_phase(name: str, phase: str, holder: Map) -> State:
-    """Judge a field such as `phase` by its words. `holder` is the map that may have a message."""
+    """Judge a field such as `phase` by the words in its value. `holder` is the map that may contain a message."""
     phase, _, rest = phase.partition(":")
     meaning = _find_meaning(phase)
     if meaning not in ("failed", "impaired", "busy"):

@@ -11,7 +11,7 @@ from sloth.kube.workloads.view import Map, part, text
 
 
 def _judge_application(item: Map) -> State:
-    """Argo CD's conditions have no status: they are listed while they hold. To be out of sync is no fault."""
+    """Judge an Argo CD Application. Its conditions have no status and are listed while true. Being out of sync is no fault."""
     status = part(item, "status")
     states = [judge_by_conventions(item)]
     for condition in list_maps(status, "conditions"):
@@ -27,7 +27,7 @@ def _judge_application(item: Map) -> State:
 
 
 def _judge_longhorn_volume(item: Map) -> State:
-    """A degraded volume works with fewer replicas. The robustness of a detached one is `unknown`."""
+    """Judge a Longhorn volume. A degraded volume works with fewer replicas; a detached volume's robustness is `unknown`."""
     status = part(item, "status")
     robustness = text(status, "robustness")
     if robustness not in ("faulted", "degraded", "healthy"):
@@ -37,7 +37,7 @@ def _judge_longhorn_volume(item: Map) -> State:
 
 
 def _judge_postgres(item: Map) -> State:
-    """CloudNativePG stays Ready while its backups fail, and is not Ready while it hibernates."""
+    """Judge a CloudNativePG cluster, which stays Ready while its backups fail, and is not Ready while it hibernates."""
     found = conditions(item)
     if found.get("cnpg.io/hibernation", {}).get("status") == "True":
         return State("neutral", "Hibernated")
@@ -64,20 +64,20 @@ def _judge_snapshot(item: Map) -> State:
 
 
 def _judge_virtual_machine(item: Map) -> State:
-    """KubeVirt calls a machine that was switched off not Ready."""
+    """Judge a KubeVirt virtual machine, which is reported as not Ready when it was switched off."""
     if part(item, "status").get("printableStatus") == "Stopped":
         return State("neutral", "Stopped")
     return judge_by_conventions(item)
 
 
 def _judge_ceph(item: Map) -> State:
-    """Rook's phase is about its own work, not about Ceph."""
+    """Judge a CephCluster by Ceph's health too, because Rook's phase describes only Rook's own work."""
     ceph = part(part(item, "status"), "ceph")
     return pick_worst([judge_by_conventions(item), judge_phase("health", text(ceph, "health"), ceph)])
 
 
 def _judge_rollout(item: Map) -> State:
-    """The phase of Argo Rollouts sums up its conditions, of which `Healthy` is false during every update."""
+    """Judge an Argo Rollout by its phase, which sums up its conditions. `Healthy` is false during every update."""
     status = part(item, "status")
     if status.get("phase"):
         return judge_phase("phase", text(status, "phase"), status)

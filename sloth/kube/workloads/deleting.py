@@ -1,4 +1,4 @@
-"""Deleting objects, many at once, and waiting until they are really gone."""
+"""Defines the targets, options and errors for deleting objects and for waiting until they are gone."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.kube.wire import Object
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """One object that is to go; with `uid` only if it is that very one."""
+    """One object to delete. If `uid` is set, only the object with that uid matches."""
 
     resource: Resource
     namespace: str
@@ -25,13 +25,13 @@ class Target:
         return f"{word} {self.namespace}/{self.name}" if self.namespace else f"{word} {self.name}"
 
     def is_it(self, item: Object) -> bool:
-        """Whether an object of that name is this one."""
+        """Return whether `item`, an object with the target's name, also has the target's uid, if the target has one."""
         return self.uid in ("", str(item["metadata"].get("uid", "")))
 
 
 @dataclass(frozen=True, slots=True)
 class How:
-    """How to delete. `grace` is seconds; `version`: only if the object is of that resource version.
+    """The options for a deletion. `grace` is in seconds. If `version` is set, the object must have that resource version.
 
     `missing_ok`: an object that is not there is no failure.
     """
@@ -47,13 +47,13 @@ DEFAULT = How()
 
 
 def uid_of(found: Object) -> str:
-    """Of the deleted object: the server answers with it, or with a Status about it."""
+    """Return the uid of a deleted object from the response, which is either the object or a Status about the object."""
     about = (found.get("details") if found.get("kind") == "Status" else found.get("metadata")) or {}
     return str(about.get("uid", ""))
 
 
 def not_deleted(there: Sequence[tuple[Target, Object]], seconds: float) -> KubernetesError:
-    """Objects were deleted, and are still there: what holds each."""
+    """Build the error for objects that still exist after their deletion, with the reason for each."""
     lines = []
     for each, item in there:
         held = ", ".join(item["metadata"].get("finalizers") or ())

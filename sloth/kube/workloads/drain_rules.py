@@ -1,4 +1,4 @@
-"""How a node is drained, and what a drain that cannot be done says."""
+"""Defines the options for draining a node, and the errors and progress notes of a drain."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ _OPERATED = (
 
 
 def silent(text: str) -> None:
-    """Say nothing."""
+    """Ignore a progress message."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """How to drain. `seconds` bounds the pauses, `grace` overrules the pods' own seconds to end, `labels` selects pods.
+    """The options for a drain. `seconds` limits the total wait, `grace` overrides the grace period, `labels` selects pods.
 
     `every` is the pause between two looks, `again` the one before a refused eviction is asked for again. `budgets`, by
     `namespace/name`, are given up for this once: pods that only they keep are deleted. Of a node that is `dead` nobody confirms
@@ -56,12 +56,12 @@ class Rules:
 
     @property
     def ending(self) -> int | None:
-        """Seconds that pods have to end; None for their own."""
+        """The grace period for pods in seconds, or None to use each pod's own."""
         return 0 if self.dead and self.grace is None else self.grace
 
 
 def would_be_lost(node: str, rules: Rules, found: Triage) -> KubernetesError:
-    """Pods would be lost. The hint repeats the command, and allows these pods too."""
+    """Build the error for a drain that would lose pods. The hint repeats the command with flags that allow these pods too."""
     allow, refused = rules.allow, [key_of(pod) for pod, _ in found.refused]
     words = [
         f"sloth kube drain {node}",
@@ -81,13 +81,13 @@ def would_be_lost(node: str, rules: Rules, found: Triage) -> KubernetesError:
 
 
 class DrainBlocked(KubernetesError):
-    """Disruption budgets let no pod go."""
+    """A drain failed because disruption budgets allow no eviction."""
 
     budgets: Sequence[str] = ()  # those that its hint offers to give up
 
 
 def late(node: str, rules: Rules, found: Sequence[Held]) -> KubernetesError:
-    """Not done in time: because of budgets, or because pods do not end."""
+    """Build the error for a drain that timed out, because of disruption budgets or because pods do not terminate."""
     detail = "\n".join(each.line for each in found)
     budgets = list(dict.fromkeys(key_of(budget) for each in found for budget in each.budgets))
     if not budgets:
@@ -120,7 +120,7 @@ def late(node: str, rules: Rules, found: Sequence[Held]) -> KubernetesError:
 
 
 def note_refusal(pod: str, message: str) -> PodNote:
-    """Say that the API server refuses the eviction for now. Only its words name the budget (pod/storage/eviction.go)."""
+    """Build the note for a temporarily refused eviction. Only the server's message names the budget (pod/storage/eviction.go)."""
     budget = re.match(r"The disruption budget (\S+)", message)
     return PodNote.about(HeldPod(pod=pod, why=message, budget=budget[1] if budget else ""), f"refused for now: {pod}: {message}")
 

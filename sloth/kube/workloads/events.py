@@ -1,4 +1,4 @@
-"""Events: of one object or of a namespace, in the order in which they were last seen."""
+"""Filters, sorts and formats the events of one object or of a namespace."""
 
 from __future__ import annotations
 
@@ -25,25 +25,25 @@ _ENDED_BY = {
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """The object whose events are meant; `uid` only of that very one."""
+    """The object whose events are requested. If `uid` is set, only the events of the object with that uid match."""
 
     resource: Resource
     name: str
     uid: str = ""
 
     def fields(self) -> str:
-        """As a field selector."""
+        """Return the field selector for the object's events."""
         words = [f"involvedObject.kind={self.resource.kind}", f"involvedObject.name={self.name}"]
         return ",".join([*words, f"involvedObject.uid={self.uid}"] if self.uid else words)
 
 
 def wanted(event: Object, types: Collection[str]) -> bool:
-    """Whether it is of one of these types, in any case of letters; no types are all."""
+    """Return whether the event has one of the `types`, ignoring case. Empty `types` match every event."""
     return not types or str(event.get("type", "")).lower() in {each.lower() for each in types}
 
 
 def in_order(found: Iterable[Object]) -> list[Object]:
-    """By the time when they were last seen."""
+    """Sort events by the time at which they were last seen, oldest first."""
     return sorted(found, key=lambda each: when(last_seen(each)) or _LONG_AGO)
 
 
@@ -60,7 +60,7 @@ def drop_overcome(events: Sequence[Object]) -> list[Object]:
 
 
 def last_seen(event: Object) -> str:
-    """The time of its last occurrence: of its series, or as older components say it."""
+    """Return the time of the event's last occurrence, from its series or from the fields that older components write."""
     series = event.get("series") or {}
     made = event["metadata"].get("creationTimestamp")
     return str(
@@ -73,7 +73,7 @@ def last_seen(event: Object) -> str:
 
 
 def row(event: Object, now: datetime, *, namespaces: bool = False) -> list[str]:
-    """LAST SEEN, TYPE, REASON, OBJECT, MESSAGE; with their namespace first if that is asked for."""
+    """Format an event as the cells LAST SEEN, TYPE, REASON, OBJECT and MESSAGE. With `namespaces`, the namespace comes first."""
     about = event.get("involvedObject") or {}
     subject = f"{str(about.get('kind', '')).lower()}/{about.get('name', '')}"
     cells = [_seen(event, now), str(event.get("type", "")), str(event.get("reason", "")), subject, str(event.get("message", ""))]

@@ -21,14 +21,14 @@ class User:
 
 
 def user_of(info: Object, audiences: Sequence[str] = ()) -> User:
-    """The user in the answer to a review."""
+    """Parse the user in the response to an authentication review."""
     extra = tuple((key, tuple(values or ())) for key, values in sorted((info.get("extra") or {}).items()))
     groups = tuple(info.get("groups") or ())
     return User(str(info.get("username", "")), groups, str(info.get("uid") or ""), extra, tuple(audiences))
 
 
 def bearer_of(status: Object) -> User:
-    """Whose token was reviewed. Raises CredentialsError if the server does not accept it."""
+    """Return the user to whom a reviewed token belongs. Raises CredentialsError if the server does not accept the token."""
     if not status.get("authenticated"):
         raise CredentialsError(
             "kube/token-refused",
@@ -40,7 +40,7 @@ def bearer_of(status: Object) -> User:
 
 
 def rows(user: User) -> list[list[str]]:
-    """Two columns for people."""
+    """Format a user as the rows of a two-column table."""
     found = [["user", user.name], *([["uid", user.uid]] if user.uid else [])]
     found += [["groups", ", ".join(user.groups)]] if user.groups else []
     found += [[f"extra {key}", ", ".join(values)] for key, values in user.extra]

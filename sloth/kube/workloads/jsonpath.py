@@ -39,14 +39,14 @@ Part: TypeAlias = "str | Path | Range"
 
 
 def wrong(text: str, why: str) -> UsageError:
-    """The failure for what is no template."""
+    """Build the error for an invalid template."""
     return UsageError(
         "kube/jsonpath", f"invalid JSONPath template: {why}", detail=text, hint="kubernetes.io/docs/reference/kubectl/jsonpath"
     )
 
 
 def parse(text: str) -> tuple[Part, ...]:
-    """A template. Raises UsageError."""
+    """Parse a template. Raises UsageError."""
     parts = list(_pieces(text))
     found, rest = _block(parts, 0)
     if rest != len(parts):
@@ -55,7 +55,7 @@ def parse(text: str) -> tuple[Part, ...]:
 
 
 def relaxed(text: str) -> tuple[Part, ...]:
-    """One path, with or without braces and first dot. Raises UsageError."""
+    """Parse a single path, in which the braces and the leading dot are optional. Raises UsageError."""
     found = _RELAXED.match(text.strip())
     if not found:
         raise wrong(text, "it is not one path")
@@ -85,7 +85,7 @@ def _pieces(text: str) -> Iterator[str | Path | _Word]:
 
 
 def _block(pieces: Sequence[str | Path | _Word], at: int, *, inside: bool = False) -> tuple[tuple[Part, ...], int]:
-    """The parts up to the `end` of this block, and where to go on."""
+    """Parse the parts up to the `end` of this block. Return the parts and the index at which to continue."""
     found: list[Part] = []
     while at < len(pieces):
         piece = pieces[at]
@@ -107,7 +107,7 @@ class _Reader:
         self.text, self.at = text, at
 
     def action(self, until: str = "}") -> tuple[str, Path]:
-        """The word `range` or `end` if it begins so, and the steps. `until` empty: the whole text."""
+        """Parse an expression into its keyword (`range`, `end` or "") and its steps. An empty `until` reads the whole text."""
         word = ""
         steps: list[Step] = []
         while True:
@@ -143,7 +143,7 @@ class _Reader:
         return self._field(1) if letter == "." else self._literal(letter)
 
     def _literal(self, letter: str) -> str | list[Step]:
-        """A quoted text, a number, or a word."""
+        """Parse a quoted string, a number or an identifier."""
         if letter in "\"'":
             return [Value(self._quoted(letter))]
         number = _NUMBER.match(self.text, self.at)
@@ -242,7 +242,7 @@ def _int(text: str) -> int | None:
 
 
 def render(template: Sequence[Part], data: Any, *, as_json: bool = False, strict: bool = False) -> str:
-    """The template filled in. A missing field gives nothing, unless `strict`. Raises UsageError if the data does not fit."""
+    """Render the template with `data`. A missing field renders nothing, unless `strict`. Raises UsageError for unfit data."""
     groups = list(_filled(template, data, strict))
     if as_json:
         return json.dumps([value for group in groups for value in group], indent=4, ensure_ascii=False)
@@ -261,7 +261,7 @@ def _filled(template: Sequence[Part], data: Any, strict: bool) -> Iterator[list[
 
 
 def shown(value: Any) -> str:
-    """As Go's `fmt` prints plain values; maps and lists as JSON."""
+    """Format a value as Go's `fmt` prints plain values. Maps and lists are formatted as JSON."""
     if isinstance(value, dict | list):
         # Go's encoder escapes what HTML would act on.
         text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=True)
@@ -276,7 +276,7 @@ def shown(value: Any) -> str:
 
 
 def _float(value: float) -> str:
-    """Shortest form; an exponent only below 1e-4 and from 1e21 on."""
+    """Format a float in its shortest form, with an exponent only below 1e-4 and from 1e21 on."""
     if value == 0 or 1e-4 <= abs(value) < 1e21:
         text = format(value, "f") if value == int(value) else repr(value)
         return text.removesuffix(".000000")

@@ -1,4 +1,4 @@
-"""The steps of a JSONPath and what they find, as k8s.io/client-go, util/jsonpath does it on decoded JSON."""
+"""Defines the steps of a JSONPath and evaluates them on decoded JSON, as k8s.io/client-go (util/jsonpath) does."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.errors import UsageError
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """`.name`."""
+    """The step `.name`, which selects a field of a map."""
 
     name: str
 
@@ -24,19 +24,19 @@ class All:
 
 @dataclass(frozen=True, slots=True)
 class Recursive:
-    """`..`: everything below, itself included."""
+    """The step `..`, which selects a value and all its descendants."""
 
 
 @dataclass(frozen=True, slots=True)
 class Value:
-    """A number, a quoted text, true or false."""
+    """A literal: a number, a quoted string, true or false."""
 
     value: Any
 
 
 @dataclass(frozen=True, slots=True)
 class Index:
-    """`[first:last:step]`; `single`: `[first]`."""
+    """The step `[first:last:step]`, or `[first]` if `single` is set."""
 
     first: int | None
     last: int | None
@@ -46,14 +46,14 @@ class Index:
 
 @dataclass(frozen=True, slots=True)
 class Union:
-    """`[a,b]`: what each path finds, one after the other."""
+    """The step `[a,b]`, which concatenates the results of several paths."""
 
     paths: tuple[Path, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Filter:
-    """`[?(left compare right)]`; without `compare`: where left finds anything."""
+    """The step `[?(left compare right)]`. Without `compare`, selects the items for which `left` has a result."""
 
     left: Path
     compare: str = ""
@@ -68,7 +68,7 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 
 
 def walk(path: Path, values: Sequence[Any], *, strict: bool = False) -> list[Any]:
-    """What a path finds from these values. `strict`: a field that none of them has is an error. Raises UsageError."""
+    """Evaluate `path` on `values`. With `strict`, a field that no value has is an error. Raises UsageError."""
     found = list(values)
     for step in path:
         before, found = found, _step(step, found)
@@ -97,7 +97,7 @@ def _step(step: Step, values: list[Any]) -> list[Any]:
 
 
 def _from(step: Field | All | Recursive | Index | Filter, value: Any) -> list[Any]:
-    """What a step finds in one value."""
+    """Return the results of a step for one value."""
     if isinstance(step, Field):
         return [value[step.name]] if isinstance(value, dict) and step.name in value else []
     if isinstance(step, All):

@@ -1,4 +1,4 @@
-"""Owners and label selectors of objects."""
+"""Finds the controller of an object and the default container of a pod, and matches label selectors."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 
 
 def controller(item: Object) -> Object | None:
-    """The owner reference of the one that manages this object, if any does."""
+    """Return the owner reference of the object's controller, or None."""
     owners = (item.get("metadata") or {}).get("ownerReferences") or ()
     return next((each for each in owners if each.get("controller")), None)
 
 
 def selects(selector: Object | None, labels: Object) -> bool:
-    """Whether a LabelSelector takes these labels: an empty one takes all, none at all takes nothing."""
+    """Return whether a LabelSelector matches `labels`. An empty selector matches everything, and None matches nothing."""
     if selector is None:
         return False
     if any(labels.get(key) != value for key, value in (selector.get("matchLabels") or {}).items()):
@@ -24,7 +24,7 @@ def selects(selector: Object | None, labels: Object) -> bool:
 
 
 def default_container(pod: Object) -> str:
-    """The container that is meant when none is named: the annotated one, else the first."""
+    """Return the name of the pod's default container: the annotated container, or else the first."""
     names = [str(each["name"]) for each in pod["spec"]["containers"]]
     wanted = str((pod["metadata"].get("annotations") or {}).get(_DEFAULT_CONTAINER, ""))
     return wanted if wanted in names else names[0]

@@ -1,4 +1,4 @@
-"""Why a Service of type LoadBalancer has no address: the rule of `up`, `status` and the assistant."""
+"""Explains why a Service of type LoadBalancer has no address. Used by `up`, `status` and the assistant."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ class MissingAddress:
 def explain_missing_address(
     service: Object, events: Iterable[Object], now: datetime, *, has_controller: bool = False
 ) -> MissingAddress | None:
-    """Evaluate a Service by its events; None if it lacks no address. `has_controller`: one is installed, and may be starting."""
+    """Explain from its events why a Service has no address; None if no address is missing.
+
+    `has_controller` means that a load balancer controller is installed and may still be starting.
+    """
     if health(service).word == "Current" or service["metadata"].get("deletionTimestamp"):
         return None
     meta = service["metadata"]

@@ -1,4 +1,4 @@
-"""Options of logs, and lines out of bytes.
+"""Defines the options for reading container logs, and splits a log's bytes into lines.
 
 Query parameters: kubernetes.io, API reference, PodLogOptions.
 """
@@ -20,7 +20,7 @@ ALL = "*"
 
 @dataclass(frozen=True, slots=True)
 class LogLine:
-    """One line of a container, without its end. `raw` is what was written, byte for byte."""
+    """One line of a container's log, without the line break. `raw` holds the bytes exactly as written."""
 
     pod: str
     container: str
@@ -28,13 +28,13 @@ class LogLine:
 
     @property
     def text(self) -> str:
-        """As text; what is no UTF-8 becomes U+FFFD."""
+        """The line as text. Invalid UTF-8 becomes U+FFFD."""
         return self.raw.decode(errors="replace")
 
 
 @dataclass(frozen=True, slots=True)
 class LogOptions:
-    """What is wanted of each log. `since`: seconds back, or a time; `tail`: lines of the end; `limit`: bytes.
+    """Options for reading logs. `since`: seconds ago, or a time; `tail`: number of last lines; `limit`: number of bytes.
 
     `container`: a name, `*` for all of them, or nothing for the pod's default one.
     """
@@ -48,7 +48,7 @@ class LogOptions:
     limit: int | None = None
 
     def query(self, container: str) -> tuple[tuple[str, str], ...]:
-        """As query parameters. Raises UsageError for a time without a zone."""
+        """Return the options as query parameters. Raises UsageError if `since` is a time without a time zone."""
         words = [("container", container)]
         words += [(name, "true") for name in ("follow", "previous", "timestamps") if getattr(self, name)]
         words += [] if self.tail is None else [("tailLines", str(self.tail))]
@@ -64,7 +64,7 @@ class LogOptions:
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """One log: whose it is, and the request for it."""
+    """The pod and container of one log, and the request that reads the log."""
 
     pod: str
     container: str
@@ -72,7 +72,7 @@ class Source:
 
 
 def containers(pod: Object, wanted: str) -> list[str]:
-    """Names of the containers that are meant."""
+    """Return the container names that `wanted` selects: all for `*`, and the default container if `wanted` is empty."""
     if wanted == ALL:
         spec = pod["spec"]
         kinds = ("initContainers", "containers", "ephemeralContainers")
@@ -81,12 +81,18 @@ def containers(pod: Object, wanted: str) -> list[str]:
 
 
 def with_logs(pods: Sequence[Object], options: LogOptions) -> list[Object]:
-    """Of a workload's pods, those that have the wanted logs and stay; all if there is none, so that the server says why."""
+    """Return the pods that have the requested logs and are not being deleted.
+
+    If there are none, return all pods, so that the server reports the reason.
+    """
     return [pod for pod in pods if _has_logs(pod, options)] or list(pods)
 
 
 def _has_logs(pod: Object, options: LogOptions) -> bool:
-    """As the kubelet decides it (kubernetes, pkg/kubelet/kubelet_pods.go, `validateContainerLogStatus`)."""
+    """Return whether the pod has the requested logs and is not being deleted.
+
+    Follows the kubelet (kubernetes, pkg/kubelet/kubelet_pods.go, `validateContainerLogStatus`).
+    """
     kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
     statuses = [each for kind in kinds for each in (pod.get("status") or {}).get(kind) or ()]
     found = {each["name"] for each in statuses if (each.get("lastState") or {}).get("terminated")}
@@ -96,13 +102,13 @@ def _has_logs(pod: Object, options: LogOptions) -> bool:
 
 
 class Lines:
-    """Bytes in any pieces to lines of one log."""
+    """Splits the chunks of one log into lines."""
 
     def __init__(self, source: Source) -> None:
         self._source, self._rest = source, b""
 
     def take(self, data: bytes) -> Iterator[LogLine]:
-        """The lines that are whole now."""
+        """Add a chunk, and yield the lines that are now complete."""
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in lines:
             yield self._made(line)
@@ -111,7 +117,7 @@ class Lines:
             self._rest = self._rest[LONGEST:]
 
     def end(self) -> Iterator[LogLine]:
-        """What came after the last end of a line."""
+        """Yield the data that remains after the last line break."""
         if self._rest:
             yield self._made(self._rest)
             self._rest = b""

@@ -1,4 +1,4 @@
-"""Why the metrics API gave no answer."""
+"""Explains why the metrics API did not respond."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from sloth.kube.wire import Request
 
 
 def explain_missing_metrics(detail: str, install: str) -> Call[KubernetesError]:
-    """Return the error to raise. `install` is its hint if no metrics-server is installed."""
+    """Return the error for an unavailable metrics API. `install` is the hint for when metrics-server is not installed."""
     # Discovery leaves out a group whose server is down. Its own path, which every user may read, then answers 503.
     answer = yield from ask(Request("GET", "/apis/metrics.k8s.io/v1beta1", what="get the metrics API"))
     if answer.status in (403, 404):

@@ -13,7 +13,7 @@ WORKLOADS = {"Deployment": "deployments.apps", "StatefulSet": "statefulsets.apps
 
 
 class Key(NamedTuple):
-    """An object; `kind` as in `deployments.apps`."""
+    """Identifies an object. `kind` has the form `deployments.apps`."""
 
     kind: str
     namespace: str
@@ -26,12 +26,12 @@ def key_of(kind: str, item: Object) -> Key:
 
 
 def name_subject(key: Key) -> str:
-    """`shop/web`, or the name alone."""
+    """Format a key as `shop/web`, or as the name alone if the key has no namespace."""
     return f"{key.namespace}/{key.name}".lstrip("/")
 
 
 def find_workload(pod: Object) -> Key:
-    """Its Deployment, StatefulSet or DaemonSet, else the pod itself. Needs no request."""
+    """Return the key of the pod's Deployment, StatefulSet or DaemonSet, or else of the pod itself. Sends no request."""
     own, owner = key_of("pods", pod), controller(pod) or {}
     suffix = f"-{text(part(pod['metadata'], 'labels'), HASH)}"
     if owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix):

@@ -17,7 +17,7 @@ _SHARE = 4  # a quarter of the replicas may be away, as in a Deployment's own ro
 
 
 def is_serving(pod: Object) -> bool:
-    """Return whether the pod is Ready, and not ending."""
+    """Return whether the pod is Ready and not terminating."""
     return read_state(pod).tone == "good"
 
 
@@ -39,11 +39,14 @@ class Replicas:
 
     @property
     def placed(self) -> list[Object]:
-        """The pods that have a node and do not serve: they start, fail, or end and have a successor only afterwards."""
+        """The scheduled pods that do not serve: they are starting, failing, or terminating before they get a successor."""
         return [pod for pod in self.pods if (pod.get("spec") or {}).get("nodeName") and not is_serving(pod) and not _ended(pod)]
 
     def count_spare(self, waited: float, limit: float) -> int:
-        """Count the serving pods that may go, after the drain has `waited` that many of its `limit` seconds for the others."""
+        """Count the serving pods that may be evicted now.
+
+        The drain has spent `waited` of its `limit` seconds waiting for the other replicas.
+        """
         serving = len(self.serving)
         missing = max(0, self.wanted - serving)
         if waited >= min(GRACE, limit):
@@ -60,7 +63,7 @@ def _ended(pod: Object) -> bool:
 
 
 def last_replica(node: str, owner: str, replicas: Replicas, seconds: float) -> KubernetesError:
-    """Return the error for a drain that would stop the only pod of a workload that serves."""
+    """Return the error for a drain that would evict a workload's only serving pod."""
     lines = [f"{key_of(pod)}: {read_state(pod).words}" for pod in replicas.placed]
     first = replicas.placed[0]["metadata"]
     return KubernetesError(

@@ -1,4 +1,4 @@
-"""Turns the judge's verdict into a finding, once it has lasted longer than is normal."""
+"""Turns an object's unhealthy state into a finding, once the state has lasted longer than is normal."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ SEVERITIES: dict[Tone, Severity] = {
 
 
 def find_problem(item: Map, now: datetime) -> Finding | None:
-    """Return what is wrong with an object. None if it is healthy, has no state, or is under way."""
+    """Return the finding for an unhealthy object. Return None if the object is healthy, has no state, or is in progress."""
     state = read_state(item, now)
     return describe_state(item, state) if is_problem(item, state, now) else None
 
 
 def is_problem(item: Map, state: State, now: datetime) -> bool:
-    """Tell whether the state is sick, and has been for longer than is normal."""
+    """Return whether the state is unhealthy and has lasted longer than is normal."""
     if not is_sick(state.tone) or state.patience == FOREVER:
         return False
     return not state.patience or measure_duration(item, state, now) > state.patience

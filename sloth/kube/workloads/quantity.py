@@ -16,7 +16,7 @@ _LARGEST = Decimal("1e30")
 
 
 def quantity(text: object) -> Decimal:
-    """The number that it is: cores, bytes, pieces. What is no quantity counts as nothing."""
+    """Parse a quantity into a number of cores, bytes or items. An invalid quantity counts as 0."""
     found = _FORM.match(str(text))
     if not found:
         return Decimal(0)
@@ -26,20 +26,20 @@ def quantity(text: object) -> Decimal:
 
 
 def is_quantity(text: str) -> bool:
-    """Whether it is one."""
+    """Return whether `text` is a valid quantity."""
     return bool(_FORM.match(text))
 
 
 def millicores(value: Decimal) -> str:
-    """`250m`, rounded up."""
+    """Format cores as millicores, such as `250m`, rounded up."""
     return f"{(value * 1000).to_integral_value(ROUND_CEILING)}m"
 
 
 def mebibytes(value: Decimal) -> str:
-    """`512Mi`, rounded down."""
+    """Format bytes as mebibytes, such as `512Mi`, rounded down."""
     return f"{int(value / 2**20)}Mi"
 
 
 def percent(part: Decimal, whole: Decimal) -> str:
-    """`42%`, rounded down; nothing of nothing is unknown."""
+    """Format a share as a percentage, such as `42%`, rounded down. Return `<unknown>` if `whole` is 0."""
     return f"{int(part * 100 / whole)}%" if whole else "<unknown>"

@@ -9,7 +9,9 @@ from sloth.kube.workloads.view import Map, parts
 
 
 def sum_resource(spec: Map, part: str, name: str) -> Decimal:
-    """What a pod asks for: all containers together, or the greatest of those that run before them, and its overhead.
+    """Return a pod's total requests or limits for one resource.
+
+    The total is the sum of the containers or the peak of the init containers, whichever is greater, plus the pod's overhead.
 
     An amount for the whole pod replaces those of its containers.
     Source: kubernetes.io, "Resource Management for Pods and Containers", "Sidecar Containers" (resource sharing), KEP-753.

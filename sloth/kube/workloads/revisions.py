@@ -33,7 +33,7 @@ ROLLING = ("Deployment", "StatefulSet", "DaemonSet")
 
 @dataclass(frozen=True, slots=True)
 class Revision:
-    """One revision: its number, why it was made (if its maker said so), its pod template, and the object that keeps it."""
+    """One revision of a workload: its number, change cause (if given), pod template, and the object that stores it."""
 
     number: int
     cause: str
@@ -43,7 +43,7 @@ class Revision:
 
 
 def rolling(resource: Resource) -> Resource:
-    """The kind, if it has rollouts. Raises UsageError."""
+    """Return `resource` unchanged. Raises UsageError if the kind has no rollouts."""
     if resource.group != "apps" or resource.kind not in ROLLING:
         raise UsageError(
             "kube/no-rollout",
@@ -55,12 +55,12 @@ def rolling(resource: Resource) -> Resource:
 
 
 def kept_as(item: Object) -> tuple[str, str]:
-    """The kind of object that keeps a workload's revisions, and their label selector."""
+    """Return the kind of the objects that store a workload's revisions, and the label selector that finds them."""
     return "replicasets" if item["kind"] == "Deployment" else "controllerrevisions", selector_text(item["spec"]["selector"])
 
 
 def of(item: Object, kept: Iterable[Object]) -> list[Revision]:
-    """The revisions of a workload among these objects, oldest first."""
+    """Return the revisions of the workload `item` among the objects in `kept`, oldest first."""
     make = _of_replica_set if item["kind"] == "Deployment" else _of_controller
     found = [make(each, item) for each in kept if (controller(each) or {}).get("uid") == item["metadata"]["uid"]]
     found.sort(key=lambda each: each.number)
@@ -77,7 +77,7 @@ def _of_replica_set(each: Object, item: Object) -> Revision:
 
 
 def _unhashed(template: Object) -> Object:
-    """Without the label that a Deployment's controller adds."""
+    """Return the pod template without the hash label that a Deployment's controller adds."""
     meta = template.get("metadata") or {}
     labels = {key: value for key, value in (meta.get("labels") or {}).items() if key != HASH}
     return {**template, "metadata": {**meta, "labels": labels}}
@@ -92,7 +92,7 @@ def _of_controller(each: Object, item: Object) -> Revision:
 
 
 def chosen(found: list[Revision], number: int, name: str) -> Revision:
-    """The revision of that number; 0 is the one before the latest. Raises UsageError."""
+    """Return the revision with this number; 0 means the revision before the latest. Raises UsageError if it is missing."""
     if number == 0:
         if len(found) < 2:
             raise _none(name, "there is no revision before the current one", found)
@@ -122,7 +122,7 @@ def _filled(value: Any) -> Any:
 
 
 def restore_annotations(wanted: Revision, item: Object) -> dict[str, str]:
-    """The workload's own annotations after a rollback. A Deployment gets those that it had then, as with kubectl."""
+    """Return the workload's annotations after a rollback. As with kubectl, a Deployment gets those of the revision."""
     then, now = (each["metadata"].get("annotations") or {} for each in (wanted.kept_in, item))
     if item["kind"] != "Deployment":
         return dict(now)
@@ -130,7 +130,7 @@ def restore_annotations(wanted: Revision, item: Object) -> dict[str, str]:
 
 
 def patch_to(wanted: Revision, item: Object) -> tuple[PatchKind, Any]:
-    """The patch that brings a revision back, as kubectl sends it."""
+    """Return the patch that rolls a workload back to a revision, as kubectl sends it."""
     if item["kind"] != "Deployment":
         # What a ControllerRevision keeps is this very patch: the template, with `$patch: replace` in it.
         return "strategic", wanted.kept_in["data"]

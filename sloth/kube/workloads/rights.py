@@ -1,4 +1,4 @@
-"""What we may do in a namespace (SelfSubjectRulesReview; kubernetes.io, API reference, authorization.k8s.io/v1)."""
+"""Reads the user's permissions in a namespace (SelfSubjectRulesReview; kubernetes.io, API reference, authorization.k8s.io/v1)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Right:
-    """Verbs on kinds (`deployments.apps`, `pods/log`), perhaps of certain names only, or on paths."""
+    """The verbs that are allowed on kinds (`deployments.apps`, `pods/log`), optionally only for certain names, or on paths."""
 
     verbs: tuple[str, ...]
     kinds: tuple[str, ...] = ()
@@ -19,14 +19,14 @@ class Right:
 
 @dataclass(frozen=True, slots=True)
 class Rights:
-    """All of them. `incomplete` says why there may be more: not every authorizer can list what it allows."""
+    """A user's permissions. `incomplete` says why there may be more: not every authorizer can list what it allows."""
 
     rights: tuple[Right, ...]
     incomplete: str = ""
 
 
 def rights_of(status: Mapping[str, Any]) -> Rights:
-    """What a SelfSubjectRulesReview says."""
+    """Parse the status of a SelfSubjectRulesReview."""
     found = [_of_kinds(rule) for rule in status.get("resourceRules") or ()]
     found += [
         Right(tuple(rule.get("verbs") or ()), paths=tuple(rule.get("nonResourceURLs") or ()))
@@ -44,7 +44,7 @@ def _of_kinds(rule: Mapping[str, Any]) -> Right:
 
 
 def rows(found: Iterable[Right]) -> list[list[str]]:
-    """RESOURCE, NAMES, VERBS: what several rules say of the same is one row, paths last."""
+    """Return the table RESOURCE, NAMES, VERBS. Rules for the same resource and names share a row, and paths come last."""
     merged: dict[tuple[bool, str, tuple[str, ...]], dict[str, None]] = {}
     for each in found:
         for is_path, words in ((False, each.kinds), (True, each.paths)):

@@ -1,4 +1,4 @@
-"""How far a rollout is, by the object alone.
+"""Determines the progress of a rollout from the workload object alone.
 
 What counts as done: kubernetes.io, "Deployments" (complete, failed), "StatefulSets" (update strategies, partitions),
 "Perform a Rolling Update on a DaemonSet".
@@ -18,7 +18,7 @@ Item = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """`done`, or what it waits for; `failed`: it will not come to its end by itself."""
+    """The progress of a rollout. `text` says what the rollout waits for; `failed` means that it will not finish by itself."""
 
     done: bool
     text: str
@@ -26,7 +26,10 @@ class Progress:
 
 
 def progress(item: Item) -> Progress:
-    """Of a Deployment, StatefulSet or DaemonSet. Raises UsageError where the strategy leaves updates to whoever deletes pods."""
+    """Return the rollout progress of a Deployment, StatefulSet or DaemonSet.
+
+    Raises UsageError if the update strategy only updates pods when they are deleted.
+    """
     spec, status = item.get("spec") or {}, item.get("status") or {}
     strategy = (spec.get("updateStrategy") or {}).get("type", "RollingUpdate")
     if item.get("kind") != "Deployment" and strategy != "RollingUpdate":
@@ -93,7 +96,7 @@ def _number(where: Item, name: str, default: int = 0) -> int:
 
 
 def status_line(item: Item, state: Progress) -> str:
-    """The line of `kubectl rollout status`, which scripts look for. What it waits for is in sloth's words."""
+    """Return the line of `kubectl rollout status`, which scripts look for. The reason for waiting is in sloth's wording."""
     name, status = item["metadata"]["name"], item.get("status") or {}
     kind = {"Deployment": "deployment", "DaemonSet": "daemon set", "StatefulSet": "statefulset"}[item["kind"]]
     if not state.done:
@@ -107,7 +110,7 @@ def status_line(item: Item, state: Progress) -> str:
 
 
 def not_done(item: Item, state: Progress, seconds: float, pods: Sequence[str]) -> KubernetesError:
-    """The rollout has failed, or is not done after `seconds`. `pods`: lines about those that are not ready."""
+    """Return the error for a rollout that failed, or is unfinished after `seconds`. `pods` describes the unready pods."""
     meta = item["metadata"]
     word = f"{item['kind'].lower()}/{meta['name']}"
     return KubernetesError(

@@ -1,4 +1,4 @@
-"""Objects that run once, such as Jobs and backups. One that failed stays failed, but is no problem for ever."""
+"""Evaluates objects that run once, such as Jobs and backups. A failed run stays failed, but stops counting as a problem."""
 
 from __future__ import annotations
 
@@ -57,12 +57,12 @@ def measure_overrun(cron_job: Map, jobs: Sequence[Map], now: datetime) -> float:
 
 
 def is_run(item: Object) -> bool:
-    """Tell whether it is of a kind that runs once."""
+    """Return whether the object is of a kind that runs once."""
     return item.get("kind") in _RUNS.get(text(item, "apiVersion").rpartition("/")[0], ())
 
 
 def is_repeated(item: Object) -> bool:
-    """Tell whether it is a run that may replace an earlier one."""
+    """Return whether the object is a run that may replace an earlier run."""
     return is_run(item) and _name_series(item) != text(item["metadata"], "uid")
 
 
@@ -82,12 +82,15 @@ def drop_history(items: Iterable[Object], now: datetime) -> list[Object]:
 
 
 def _read_start(run: Object) -> str:
-    """Velero creates the objects of old backups anew, in any order, when it finds them in a bucket."""
+    """Return the run's start time, or else its creation time.
+
+    Velero recreates the objects of old backups in any order when it finds them in a bucket.
+    """
     return text(part(run, "status"), "startTimestamp") or text(run["metadata"], "creationTimestamp")
 
 
 def _has_ended(run: Object) -> bool:
-    """Tell whether it has failed or succeeded. A run in any other state must not hide the failure before it."""
+    """Return whether the run has failed or succeeded. A run in any other state must not hide an earlier failure."""
     state = read_state(run)
     if is_sick(state.tone):
         return not state.patience

@@ -1,4 +1,4 @@
-"""What the judge says of one object."""
+"""Defines the result of evaluating one object's health."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ FOREVER = float("inf")
 
 
 class State(NamedTuple):
-    """The state of an object. A sick one is a problem once it has lasted for `patience` seconds."""
+    """The state of an object. An unhealthy state is a problem once it has lasted for `patience` seconds."""
 
     tone: Tone
     words: str  # for a table's cell, as in `CrashLoopBackOff`; empty for objects without a state

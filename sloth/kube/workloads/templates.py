@@ -1,4 +1,4 @@
-"""What `sloth kube` and the page's buttons both create: the Job of a CronJob, and a debug container."""
+"""Builds the objects that both `sloth kube` and the web UI create: a Job from a CronJob, and a debug container."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Times of the API and ages for people."""
+"""Parses the API's timestamps, and formats ages and durations for display."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _MINUTE, _HOUR, _DAY, _YEAR = 60, 3600, 86400, 365 * 86400
 
 
 def when(text: object) -> datetime | None:
-    """An RFC 3339 time, such as `2026-01-02T03:04:05.678901Z`; None for anything else."""
+    """Parse an RFC 3339 time, such as `2026-01-02T03:04:05.678901Z`. Return None for any other value."""
     if not isinstance(text, str):
         return None
     try:
@@ -28,19 +28,19 @@ def read_http_date(header: str) -> datetime | None:
 
 
 def measure_age(time: object, now: datetime) -> float:
-    """Return the seconds since then; infinite if it is no time."""
+    """Return the seconds since `time`, or infinity if `time` is not a valid time."""
     then = when(time)
     return max(0, (now - then).total_seconds()) if then else float("inf")
 
 
 def age(since: object, now: datetime) -> str:
-    """How long ago, in two units where the second still says something: `42s`, `5m30s`, `3h`, `4d6h`, `2y10d`."""
+    """Format the time since `since`, with a second unit where it matters: `42s`, `5m30s`, `3h`, `4d6h`, `2y10d`."""
     start = when(since)
     return "<unknown>" if start is None else span((now - start).total_seconds())
 
 
 def span(length: float) -> str:
-    """A time in seconds in the same words."""
+    """Format a number of seconds like an age, such as `42s`, `5m30s` or `3h`."""
     seconds = max(0, int(length))
     if seconds < 2 * _MINUTE:
         return f"{seconds}s"

@@ -1,4 +1,4 @@
-"""Which pods of a node a drain evicts, which it leaves, and which only if they are named.
+"""Decides which pods of a node a drain evicts, which it leaves, and which it evicts only with explicit permission.
 
 The rules and their order are kubectl's (kubernetes.io, "Safely Drain a Node"; kubectl reference, `drain`), except that pods of
 DaemonSets are always left: their controller would put them back at once.
@@ -18,7 +18,7 @@ MIRROR = "kubernetes.io/config.mirror"
 
 @dataclass(frozen=True, slots=True)
 class Allow:
-    """What may be lost: pods by `namespace/name`, or all of a sort."""
+    """The pods that a drain may evict despite a loss: single pods by `namespace/name`, or whole categories."""
 
     pods: Collection[str] = ()
     empty_dirs: bool = False
@@ -27,7 +27,7 @@ class Allow:
 
 @dataclass(frozen=True, slots=True)
 class Triage:
-    """The pods of a node. `left` and `refused` say why."""
+    """A node's pods, classified for a drain. `left` and `refused` pair each pod with the reason."""
 
     evict: tuple[Object, ...]
     left: tuple[tuple[Object, str], ...]
@@ -35,7 +35,7 @@ class Triage:
 
 
 def triage(pods: Sequence[Object], allow: Allow, orphaned: Collection[str] = (), keep: Collection[str] = ()) -> Triage:
-    """Sort pods. `orphaned`: uids of DaemonSets that are not there any more, so that their pods do not come back."""
+    """Classify pods for a drain. `orphaned` holds the uids of deleted DaemonSets, whose pods will not be recreated."""
     evict, left, refused = [], [], []
     for pod in pods:
         why = "it fits on no other node" if key_of(pod) in keep else _leave(pod, orphaned)
@@ -51,7 +51,7 @@ def triage(pods: Sequence[Object], allow: Allow, orphaned: Collection[str] = (),
 
 
 def daemon_sets(pods: Sequence[Object]) -> set[tuple[str, str, str]]:
-    """The DaemonSets that own any of these: namespace, name, uid."""
+    """Return the namespace, name and uid of each DaemonSet that owns one of `pods`."""
     owners = [(pod["metadata"]["namespace"], controller(pod) or {}) for pod in pods]
     return {(place, owner["name"], owner["uid"]) for place, owner in owners if owner.get("kind") == "DaemonSet"}
 

@@ -1,4 +1,4 @@
-"""What nodes and pods use, and its tables.
+"""Computes the CPU and memory usage of nodes and pods, and formats it as tables.
 
 The metrics API says it (metrics.k8s.io/v1beta1; kubernetes.io, "Resource metrics pipeline").
 """
@@ -18,7 +18,7 @@ Sort = Literal["name", "cpu", "memory"]
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """Cores and bytes of a node, a pod or one of its containers; `cores` and `bytes` of a node are what it has for pods."""
+    """The CPU and memory usage of a node, pod or container. A node's `cores` and `bytes` are its capacity for pods."""
 
     name: str
     cpu: Decimal
@@ -31,7 +31,7 @@ class Usage:
 
 
 def node_usage(measured: Sequence[Object], nodes: Sequence[Object], *, capacity: bool = False) -> list[Usage]:
-    """What nodes use, of NodeMetrics, and have, of Nodes."""
+    """Return the usage of each node from NodeMetrics (`measured`), with its capacity from the Node objects."""
     field = "capacity" if capacity else "allocatable"
     has = {item["metadata"]["name"]: (item.get("status") or {}).get(field) or {} for item in nodes}
     found = []
@@ -44,7 +44,7 @@ def node_usage(measured: Sequence[Object], nodes: Sequence[Object], *, capacity:
 
 
 def pod_usage(measured: Sequence[Object], *, containers: bool) -> list[Usage]:
-    """What pods use, or their containers, of PodMetrics."""
+    """Return the usage of each pod, or of each container, from PodMetrics (`measured`)."""
     found = []
     for item in measured:
         meta = item["metadata"]
@@ -62,7 +62,7 @@ def _used(usage: Object | None) -> tuple[Decimal, Decimal]:
 
 
 def ordered(found: Sequence[Usage], by: Sort) -> list[Usage]:
-    """By name, or the greatest first."""
+    """Sort by name, or by CPU or memory with the highest usage first."""
     keys: dict[str, Callable[[Usage], tuple[Decimal | str, ...]]] = {
         "cpu": lambda each: (-each.cpu, each.namespace, each.name),
         "memory": lambda each: (-each.memory, each.namespace, each.name),
@@ -72,7 +72,7 @@ def ordered(found: Sequence[Usage], by: Sort) -> list[Usage]:
 
 
 def node_rows(found: Sequence[Usage]) -> list[list[str]]:
-    """NAME, CPU, CPU%, MEMORY, MEMORY%."""
+    """Return the table of node usage: NAME, CPU, CPU%, MEMORY, MEMORY%."""
     rows = [["NAME", "CPU", "CPU%", "MEMORY", "MEMORY%"]]
     rows += [
         [each.name, millicores(each.cpu), percent(each.cpu, each.cores), mebibytes(each.memory), percent(each.memory, each.bytes)]
@@ -84,7 +84,7 @@ def node_rows(found: Sequence[Usage]) -> list[list[str]]:
 
 
 def pod_rows(found: Sequence[Usage], *, namespaces: bool, containers: bool, total: bool) -> list[list[str]]:
-    """POD, CPU, MEMORY; with namespaces and containers if asked for; `total` adds the sum of all."""
+    """Return the table of pod usage: POD, CPU, MEMORY, and optionally namespace and container. `total` adds a sum row."""
     head = [*(["NAMESPACE"] if namespaces else []), "POD", *(["CONTAINER"] if containers else []), "CPU", "MEMORY"]
     rows = [head]
     for each in found:

@@ -1,4 +1,4 @@
-"""The judge of health: whether an object is sick, and how. Every command, screen and diagnosis asks here."""
+"""Evaluates whether an object is unhealthy, and in what way. Every command, screen and diagnosis uses this module."""
 
 from __future__ import annotations
 
@@ -33,12 +33,15 @@ _LEAK_MEMORY = 3600  # seconds of running after which repeated memory kills are 
 
 
 def judge(item: Map, now: datetime | None = None) -> Verdict:
-    """Return a tone and words such as `CrashLoopBackOff`. The words are empty for objects without a state, such as ConfigMaps."""
+    """Return an object's tone and status text, such as `CrashLoopBackOff`.
+
+    The text is empty for objects without a state, such as ConfigMaps.
+    """
     return read_state(item, now)[:2]
 
 
 def read_state(item: Map, now: datetime | None = None) -> State:
-    """Judge an object of any kind, from the object alone.
+    """Evaluate the health of an object of any kind, from the object alone.
 
     With `now`, the last minutes count: a pod is sick between its crashes, too. Reports of health pass it.
     Waits do not, or a restart at start-up would hold them for minutes.
@@ -58,7 +61,7 @@ def read_state(item: Map, now: datetime | None = None) -> State:
 
 
 def list_looping(pod: Map, now: datetime) -> list[Map]:
-    """Return the statuses of the containers that are between two crashes, where they run and may be ready."""
+    """Return the statuses of the containers that are between two crashes, and so are running and may be ready."""
     if part(pod, "status").get("phase") in ENDED or part(pod, "metadata").get("deletionTimestamp"):
         return []
     return [container for container in list_statuses(pod) if _is_looping(pod, container, now)]
@@ -96,14 +99,14 @@ def _find_last_end(container: Map) -> Map:
 
 
 def _measure_run(ended: Map, now: datetime) -> float:
-    """Return the seconds that a run lasted. One that could not be started has no start, or that of 1970."""
+    """Return the seconds that a container ran. A container that could not start has no start time, or one in 1970."""
     if text(ended, "startedAt") < "1971" or not ended.get("finishedAt"):
         return 0
     return measure_age(ended["startedAt"], now) - measure_age(ended["finishedAt"], now)
 
 
 def judge_container(container: Map) -> State:
-    """Judge an entry of `containerStatuses`. The code of a bad one is `image-pull`, `crash` or `cannot-start`."""
+    """Evaluate an entry of `containerStatuses`. The code of a bad state is `image-pull`, `crash` or `cannot-start`."""
     waiting = part(part(container, "state"), "waiting")
     ended = part(part(container, "state"), "terminated")
     words = _name_container_state(container)
@@ -119,13 +122,13 @@ def judge_container(container: Map) -> State:
 
 
 def list_statuses(pod: Map) -> list[Map]:
-    """Return the statuses of its containers, init containers first."""
+    """Return the statuses of the pod's containers, init containers first."""
     status = part(pod, "status")
     return [*parts(status, "initContainerStatuses"), *parts(status, "containerStatuses")]
 
 
 def is_left_over(phase: str, owner_kind: str) -> bool:
-    """Tell whether a pod has ended and stays only as a record, so that it says nothing of its workload."""
+    """Return whether a pod has ended and remains only as history, so that it says nothing about its workload's health."""
     return phase == "Succeeded" or (phase == "Failed" and owner_kind not in REPLACE_IN_PLACE)
 
 
@@ -138,7 +141,7 @@ def count_pods(workload: Map) -> tuple[int, int]:
 
 
 def judge_count(ready: int, wanted: int) -> Tone:
-    """Judge a workload by its ready pods."""
+    """Return the tone of a workload from its numbers of ready and desired pods."""
     if ready >= wanted:
         return "good"
     return "warning" if ready else "bad"
@@ -160,7 +163,7 @@ def is_sick(tone: Tone) -> bool:
 
 
 def name_pod_state(pod: Map) -> str:
-    """The column STATUS of `kubectl get pods` (kubernetes: pkg/printers/internalversion/printers.go, printPod)."""
+    """Return the column STATUS of `kubectl get pods` (kubernetes: pkg/printers/internalversion/printers.go, printPod)."""
     status, found = part(pod, "status"), conditions(pod)
     if part(pod, "metadata").get("deletionTimestamp"):
         if status.get("reason") == "NodeLost":
@@ -340,7 +343,7 @@ def _judge_service(service: Map) -> State:
 
 
 def _judge_autoscaler(item: Map) -> State:
-    """The conditions: kubernetes, pkg/controller/podautoscaler/horizontal.go."""
+    """Evaluate a HorizontalPodAutoscaler by its conditions (kubernetes, pkg/controller/podautoscaler/horizontal.go)."""
     found = conditions(item)
     if found.get("AbleToScale", {}).get("status") == "False":
         return blame_condition(found["AbleToScale"])

@@ -1,4 +1,4 @@
-"""The base of typed views: an object's own dict, read through properties, never copied and never changed."""
+"""The base of the typed views, which read an object's dict through properties and never copy or change the dict."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MAPS = (dict, Mapping)  # dict first: the check for an abstract class takes sev
 
 
 class Field(property, Generic[T]):
-    """A property of one expression, with its type."""
+    """A typed, read-only property that is defined by a single expression."""
 
     def __init__(self, read: Callable[[Any], T], doc: str) -> None:
         super().__init__(read, doc=doc)
@@ -27,7 +27,7 @@ class Field(property, Generic[T]):
 
 
 class View:
-    """A read-only look at an object. `raw` is the very dict: send that back, and no field is lost.
+    """A read-only view of an object. `raw` is the original dict, so sending `raw` back to the server loses no field.
 
     Views raise UsageError for an object of another kind; a field that is not there is empty, None or 0, as its property says.
     """
@@ -75,7 +75,7 @@ class View:
 
     @property
     def namespace(self) -> str:
-        """`metadata.namespace`; empty for what is in none."""
+        """`metadata.namespace`; empty for a cluster-scoped object."""
         return text(self.meta, "namespace")
 
     @property
@@ -95,17 +95,17 @@ class View:
 
     @property
     def created(self) -> datetime | None:
-        """When it was created."""
+        """The object's creation time."""
         return when(self.meta.get("creationTimestamp"))
 
     @property
     def deleting(self) -> bool:
-        """Whether it is being deleted."""
+        """Whether the object is being deleted."""
         return bool(self.meta.get("deletionTimestamp"))
 
     @property
     def health(self) -> Health:
-        """Its status by the rules of kstatus."""
+        """The object's status by the rules of kstatus."""
         return health(self.raw)
 
     def condition(self, name: str) -> bool | None:
@@ -115,30 +115,30 @@ class View:
 
 
 def part(where: Map, name: str) -> Map:
-    """A map inside; empty if it is not there."""
+    """Return the map under the key `name`, or an empty map if there is none."""
     found = where.get(name)
     return found if isinstance(found, _MAPS) else {}
 
 
 def parts(where: Map, name: str) -> list[Map]:
-    """The maps of a list inside."""
+    """Return the maps in the list under the key `name`."""
     found = where.get(name)
     return [each for each in found if isinstance(each, _MAPS)] if isinstance(found, (list, tuple)) else []
 
 
 def text(where: Map, name: str) -> str:
-    """A text inside; empty if it is not there."""
+    """Return the value under the key `name` as a string, or "" if the key is missing."""
     found = where.get(name)
     return "" if found is None else str(found)
 
 
 def number(where: Map, name: str, default: int = 0) -> int:
-    """A number inside."""
+    """Return the value under the key `name` as an integer, or `default` if the key is missing."""
     found = where.get(name)
     return default if found is None else int(found)
 
 
 def images(pod_spec: Map) -> list[str]:
-    """The images of a pod's containers, those that run first in front."""
+    """Return the images of a pod's containers, init containers first."""
     listed: Iterable[Map] = [*parts(pod_spec, "initContainers"), *parts(pod_spec, "containers")]
     return [text(each, "image") for each in listed]

@@ -193,12 +193,12 @@ class Node(View):
 
     @property
     def taints(self) -> list[str]:
-        """`key=value:Effect`."""
+        """The node's taints, each as `key=value:Effect`."""
         words = [(text(each, "key"), text(each, "value"), text(each, "effect")) for each in parts(self.spec, "taints")]
         return [f"{key}={value}:{effect}" if value else f"{key}:{effect}" for key, value, effect in words]
 
     def allocatable(self, resource: str) -> Decimal:
-        """What its pods can use of a resource, in cores, bytes or pieces."""
+        """Return the amount of a resource that the node's pods can use, in cores, bytes or items."""
         return quantity(part(self.status, "allocatable").get(resource))
 
 
@@ -242,5 +242,5 @@ VIEWS: dict[tuple[str, str], type[View]] = {
 
 
 def view(item: Map) -> View:
-    """The view of an object's kind; `View` itself for other kinds."""
+    """Wrap an object in the view for its kind, or in the plain `View` if the kind has no view."""
     return VIEWS.get((text(item, "apiVersion"), text(item, "kind")), View)(item)

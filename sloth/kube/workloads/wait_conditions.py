@@ -1,4 +1,4 @@
-"""What `wait --for=…` waits for, in kubectl's words: a condition, a JSONPath, being there, being gone.
+"""Parses and checks the conditions of `wait --for=…` in kubectl's syntax: a condition, a JSONPath, creation or deletion.
 
 Words: kubectl reference, `kubectl wait`. A condition that was said of an older generation does not count, as there.
 """
@@ -25,7 +25,10 @@ _HINT = "--for=delete, --for=create, --for=condition=Ready, --for=jsonpath='{.st
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """`word`: ready, delete, create, condition or jsonpath; `holds` says of an object whether it is so; `text` for people."""
+    """A parsed `--for` value. `word` is ready, delete, create, condition or jsonpath.
+
+    `holds` tests an object, and `text` describes the condition for the user.
+    """
 
     word: str
     text: str
@@ -33,7 +36,7 @@ class Wanted:
 
 
 def wanted(text: str) -> Wanted:
-    """By the words of `--for`; nothing means ready. Raises UsageError."""
+    """Parse the value of `--for`. An empty value means ready. Raises UsageError."""
     word, sign, rest = text.partition("=")
     word = word.strip().lower()
     if not text or (word == READY and not sign):
@@ -49,7 +52,7 @@ def wanted(text: str) -> Wanted:
 
 
 def _by_path(text: str) -> Wanted:
-    """`{.status.phase}=Running`, `.status.phase=Running`, or without a value: it is there, whatever it is."""
+    """Parse `{.status.phase}=Running` or `.status.phase=Running`. Without a value, the field only has to exist."""
     from sloth.kube.workloads.jsonpath import relaxed
 
     text = text.strip("'\"") if text[:1] == text[-1:] and text[:1] in "'\"" else text
@@ -79,7 +82,7 @@ def _found(parts: Sequence[Any], item: Object) -> list[Any]:
 
 
 def _parted(text: str) -> tuple[str, str, str]:
-    """Path, sign, value: at the first `=` that is not part of the path itself, whose filters may have some."""
+    """Split `text` into path, `=` and value at the first `=` outside brackets, since the path's filters may contain `=`."""
     depth = 0
     for at, letter in enumerate(text):
         depth += (letter in "{[(") - (letter in "}])")
@@ -89,7 +92,7 @@ def _parted(text: str) -> tuple[str, str, str]:
 
 
 def holds(until: Until) -> Callable[[Object], bool]:
-    """What says of an object whether it is so. Raises UsageError."""
+    """Return a function that tests whether an object meets `until`. Raises UsageError."""
     if callable(until):
         return until
     if not isinstance(until, str):
@@ -101,7 +104,10 @@ def holds(until: Until) -> Callable[[Object], bool]:
 
 
 def condition_is(item: Object, wanted: str) -> bool:
-    """`Ready` or `Ready=False`, in any case of letters; what was said of an older generation does not count."""
+    """Return whether the object has a condition such as `Ready` or `Ready=False`, ignoring case.
+
+    A condition that was reported for an older generation does not count.
+    """
     name, _, value = wanted.partition("=")
     found = next((each for key, each in conditions(item).items() if key.lower() == name.lower()), None)
     if found is None:
@@ -113,12 +119,12 @@ def condition_is(item: Object, wanted: str) -> bool:
 
 
 def has_failed(item: Object | None) -> bool:
-    """Whether it is a Job that has failed: that is final, so it meets no other condition later."""
+    """Return whether the object is a failed Job. Failure is final, so the Job cannot meet another condition later."""
     return item is not None and (item.get("apiVersion"), item.get("kind")) == ("batch/v1", "Job") and condition_is(item, "Failed")
 
 
 def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], until: Until, seconds: float) -> KubernetesError:
-    """These objects did not meet the condition within `seconds`."""
+    """Return the error for the objects in `left`, which did not meet the condition within `seconds`."""
     lines = []
     for (resource, place, name), item in left:
         where = "/".join(part for part in (place, name) if part)
@@ -135,7 +141,7 @@ def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], unt
 
 
 def _conditions_text(item: Object) -> str:
-    """Its conditions in words."""
+    """Describe the object's conditions in one line."""
     words = [f"{name} is {each.get('status')}{_why(each)}" for name, each in conditions(item).items()]
     return ", ".join(words) or "it has no conditions"
 
@@ -146,7 +152,7 @@ def _why(condition: Object | object) -> str:
 
 
 def not_ready(lines: Sequence[str], first: tuple[Resource, str, str], count: int, seconds: float) -> KubernetesError:
-    """Objects are not ready after `seconds`; 0: one has failed before."""
+    """Return the error for objects that are not ready after `seconds`. 0 means that an object failed before the timeout."""
     resource, namespace, name = first
     place = f" --namespace {namespace}" if namespace else ""
     return KubernetesError(

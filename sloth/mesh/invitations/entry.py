@@ -1,4 +1,4 @@
-"""Steps for the entry node, which takes the calls of invited hosts by `files/entry.sh`. Pure functions."""
+"""Builds the steps for the entry node, which accepts connections from invited hosts with `files/entry.sh`. Pure functions."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _LOG = f"journalctl -u {UNIT.name} -n 50"
 
 @dataclass(frozen=True)
 class Call:
-    """What the host that has used an invitation says of itself, and where it was seen."""
+    """What a host reported about itself when it used an invitation, and the address from which it connected."""
 
     fingerprint: str  # of its SSH host key
     origin: str
@@ -57,7 +57,7 @@ def ask_offers() -> Ask:
 
 
 def parse_offers(output: str) -> Offers:
-    """Parse the output of `ask_offers`."""
+    """Parse the output of the step that reads the entry node's invitations."""
     files = [(int(number), name, printable(line).split()) for number, name, line in _LINE.findall(output)]
     lines = output.splitlines()
     now = int(lines[0]) if lines and lines[0].isdecimal() else 0
@@ -73,7 +73,7 @@ def parse_offers(output: str) -> Offers:
 
 
 def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: int, entry_now: int) -> list[Step]:
-    """List the steps after which the entry node, whose clock says `entry_now`, takes the call for `seconds`."""
+    """Return the steps that make the entry node accept the invited host for `seconds`. `entry_now` is the node's clock."""
     places = {"INTERFACE": layout.interface, "FOLDER": FOLDER, "MESH_FOLDER": layout.folder, "LOADED": UNIT.loaded}
     script = TEXTS.text("entry.sh", RANGE=str(RANGE), PORT=str(PORT), BYPASS_TEST=BYPASS_TEST, **places)
     folder = f"{FOLDER}/{invitation.number}"
@@ -91,7 +91,10 @@ def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: 
 
 
 def close_step(invitation: Invitation) -> Do:
-    """End the host's tunnel, and tell later callers why. Its number may be another invitation's by now."""
+    """Return the step that closes the host's tunnel and tells later callers why.
+
+    The invitation's number may belong to another invitation by now.
+    """
     folder = f"{FOLDER}/{invitation.number}"
     write = f"echo {invitation.state} >{folder}/closed.new && mv {folder}/closed.new {folder}/closed && sync -f {FOLDER}"
     return Do(

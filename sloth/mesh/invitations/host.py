@@ -1,4 +1,4 @@
-"""The script that invites a host, and the steps that end its wait. Pure functions."""
+"""Builds the script that an invited host runs, and the steps that end the host's wait for adoption. Pure functions."""
 
 from __future__ import annotations
 
@@ -90,7 +90,10 @@ def _as_shell(steps: Sequence[Step]) -> str:
 
 
 def end_wait() -> Do:
-    """The host takes its tunnel down by itself some seconds later, since this step's answer still needs it."""
+    """Return the step that marks the host as adopted.
+
+    The host closes its tunnel by itself some seconds later, because the step's response still needs the tunnel.
+    """
     return Do(
         title="end the wait for the adoption",
         run=f": >{FOLDER}/adopted",
@@ -99,7 +102,7 @@ def end_wait() -> Do:
 
 
 def keep_tunnel() -> Do:
-    """Hide the tunnel's unit from the cleaning, which would cut its own session. The tunnel ends once the host is clean."""
+    """Hide the tunnel's unit from the host cleanup, which would cut its own session. The tunnel ends after the cleanup."""
     unit = "/etc/systemd/system/sloth-join.service"
     return Do(
         title="keep the tunnel until the host is clean",

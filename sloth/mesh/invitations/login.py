@@ -17,18 +17,18 @@ def list_hosts(spec: ClusterSpec) -> dict[str, HostSpec]:
 
 
 def find_invitation(record: Record, node: str) -> Invitation | None:
-    """Return the node's invitation that is not closed. It has at most one."""
+    """Return the node's open invitation, or None. A node has at most one open invitation."""
     return next((each for each in record.invitations if each.node == node and not each.is_closed), None)
 
 
 def has_never_called(record: Record, node: str) -> bool:
-    """Return whether it is a host without an address that sloth has never heard of."""
+    """Return whether the node is a host without an address that has never used an invitation and was never reached."""
     known = record.node(node)
     return known.host.get("address") == "" and not known.invited_key and not known.was_reached
 
 
 def with_invited_keys(login: Login, record: Record, spec: ClusterSpec) -> Login:
-    """Add the cluster's key, which the invitation has let in, and trust only the host key in the spec, else the pinned one."""
+    """Add the cluster's SSH key, which the invitation authorized. Trust only the spec's host key, or else the pinned key."""
     known = record.node(login.node)
     pinned = known.invited_key
     if not pinned:

@@ -34,13 +34,13 @@ HOST_PATHS = (_FOLDER, _STATE, release.FOLDER, _TAILSCALED.path, _RULES.path, SC
 
 
 def install(node: Node, cluster: Cluster) -> list[Step]:
-    """The two programs."""
+    """Return the steps that install `tailscaled` and `tailscale`."""
     delivery, names = cluster.at(node.name).delivery, {need.name for need in release.needs()}
     return [step for each in delivery.artifacts if each.name in names and each.path for step in deliver(each, delivery)]
 
 
 def setup(node: Node, spec: ClusterSpec) -> list[Step]:
-    """Everything else that does not depend on other nodes."""
+    """Return the remaining setup steps that do not depend on other nodes."""
     script = _TEXTS.text("sloth-tailnet", FOLDER=_FOLDER, STATE=_STATE, COMMAND=_COMMAND)
     return [
         install_packages("install the tools of the mesh", {"ip": "iproute2", "ping": "iputils-ping", "nft": "nftables"}),
@@ -65,7 +65,10 @@ def _settings(node: Node, spec: ClusterSpec) -> str:
 
 
 def _environment(spec: ClusterSpec) -> Secret:
-    """The daemon restarts when this changes, so it also names what the daemon reads only once."""
+    """Render the daemon's environment file.
+
+    A change of the file restarts the daemon, so the file also names the inputs that the daemon reads only at start.
+    """
     lines = [f"# {release.VERSION} {hashlib.sha256(spec.network.authorities_pem().encode()).hexdigest()}"]
     if spec.network.proxy:
         lines += [f"HTTPS_PROXY={spec.network.proxy.url.value.reveal()}", f"NO_PROXY={','.join(no_proxy(spec))}"]
@@ -81,7 +84,7 @@ def tags_of(spec: ClusterSpec) -> tuple[str, ...]:
 
 
 def policy(spec: ClusterSpec) -> dict[str, object]:
-    """What the tailnet's policy must contain, in the syntax that Tailscale and headscale share."""
+    """Return the entries that the tailnet's policy must contain, in the syntax that Tailscale and headscale share."""
     tags, ranges = list(tags_of(spec)), [spec.mesh.cidr, spec.network.pods]
     return {
         "tagOwners": {tag: [] for tag in tags},
@@ -91,7 +94,7 @@ def policy(spec: ClusterSpec) -> dict[str, object]:
 
 
 def peers_text(cluster: Cluster) -> str:
-    """The same on all nodes."""
+    """Render the list of peers, which is the same on all nodes."""
     return "".join(sorted(f"{node.name} {node.mesh_address} {node.lease.pod_cidr}\n" for node in cluster.nodes))
 
 
@@ -100,7 +103,7 @@ def put_peers(text: str) -> Put:
 
 
 def show() -> Ask:
-    """After a daemon that has just started has found out whether it is logged in."""
+    """Return the step that reads Tailscale's state, after waiting for a new daemon to learn whether it is logged in."""
     settled = f"{SCRIPT} show | grep -qE '^tailnet.state=(Running|Needs|Stopped)'"
     return Ask(
         title="ask Tailscale", run=f"test -x {SCRIPT} && for _ in $(seq 20); do {settled} && break; sleep 1; done; {SCRIPT} show"
@@ -108,7 +111,10 @@ def show() -> Ask:
 
 
 def restart() -> Do:
-    """A daemon learns only at its start that its device was deleted. That of a host is not ours to restart."""
+    """Return the step that restarts sloth's daemon, which learns only at start that its device was deleted.
+
+    A host's own daemon is never restarted.
+    """
     return Do(title="restart sloth-tailscaled", run="systemctl restart sloth-tailscaled", unless=f"[ ! -d {_STATE} ]")
 
 
@@ -136,6 +142,6 @@ def set_mode(mode: Mode) -> Do:
 
 
 def leave() -> Do:
-    """Prints what the user must know."""
+    """Return the step that leaves the tailnet. The step prints what the user must know."""
     paths = " ".join(("/var/lib/sloth/stamps/tailnet", "/var/lib/sloth/artifacts/tailscale*", *HOST_PATHS[1:], _FOLDER))
     return Do(title="leave the tailnet", run=f"{SCRIPT} leave && rm -rf {paths}", unless=f"test ! -e {SCRIPT}")

@@ -1,4 +1,4 @@
-"""The pinned release of Tailscale, with all ways to get it."""
+"""Defines the pinned release of Tailscale, and how to download or build it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _OMITTED = (
 
 
 def needs() -> tuple[Need, ...]:
-    """The daemon and its command."""
+    """Describe the two required binaries, `tailscaled` and `tailscale`."""
     stamps = " ".join(f"-X tailscale.com/version.{name}={VERSION.removeprefix('v')}" for name in ("longStamp", "shortStamp"))
     return tuple(
         Need(

@@ -26,7 +26,7 @@ _TUNNELS = (INTERFACE, OWN.interface, SHARED.interface, "lo")
 
 @dataclass
 class _Routing:
-    """The answer to `ask_for_routes`."""
+    """The parsed routes of the tailnet and networks of the host."""
 
     is_accepted: bool = False
     offered: list[tuple[Network, str]] = field(default_factory=list)  # with the device that serves it
@@ -35,13 +35,13 @@ class _Routing:
 
 
 def ask_for_routes(node: Node) -> Ask:
-    """Return the question for the tailnet's routes, the host's networks, and where its SSH connections come from."""
+    """Return the step that reads the tailnet's routes, the host's networks, and the origins of its SSH connections."""
     text = Texts(__package__).text("routes.sh", SCRIPT=SCRIPT, SSH_PORT=str(node.machine.port))
     return Ask(title="compare the tailnet's routes with the host's", run=text)
 
 
 def refuse_covering_routes(node: Node, answer: str) -> None:
-    """Raise ConnectError if `--accept-routes` would take away a network of the host, or sloth's way to it."""
+    """Raise ConnectError if `--accept-routes` would cut the host off from one of its networks, or from sloth."""
     routing = _parse(answer)
     if routing.is_accepted:  # its owner's choice, or a node that runs: nothing would change
         return

@@ -1,4 +1,4 @@
-"""What `sloth-tailnet state` says about a node and its peers."""
+"""Parses the output of `sloth-tailnet state` about a node and its peers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _peer(fact: Facts, verdict: str, milliseconds: str, *way: str) -> Peer:
 
 
 def find_unrouted(facts: Iterable[Facts]) -> set[str]:
-    """The nodes whose routes a node with a running Tailscale lacks."""
+    """Return the names of the nodes whose routes are missing on any node where Tailscale is running."""
     running = (fact for fact in facts if fact.get("tailnet.state") == "Running")
     return {name for fact in running for name, peer in read_peers(fact).items() if peer.verdict == "no-route"}
 

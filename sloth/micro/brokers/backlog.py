@@ -1,4 +1,4 @@
-"""The messages that wait in a replica's memory, for brokers that keep none."""
+"""Queues messages in a replica's memory, for brokers that do not store messages."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class Backlog:
 
     @asynccontextmanager
     async def working(self) -> AsyncIterator[None]:
-        """Handle messages. The end of the block waits for the last of them, up to DRAIN_SECONDS."""
+        """Handle messages during the block. On exit, wait up to DRAIN_SECONDS for the remaining messages."""
         workers = [spawn(self._work()) for _ in range(self._subscription.delivery.concurrency)]
         try:
             yield

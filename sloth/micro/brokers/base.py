@@ -1,4 +1,4 @@
-"""What every broker offers."""
+"""Defines the interface that every broker implements, and the types of messages and subscriptions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ SOLE_OWNER = "*"  # in place of that name, if the server is the project's own
 
 
 def write_handlers(handlers: Iterable[tuple[str, str]]) -> str:
-    """Write pairs of group and topic for HANDLERS_VARIABLE."""
+    """Format pairs of group and topic as the value of HANDLERS_VARIABLE."""
     return " ".join(f"{group}:{topic}" for group, topic in sorted(handlers))
 
 
@@ -40,11 +40,11 @@ class Broker(Protocol):
     """Gives each message of a topic to one member of each group."""
 
     async def publish(self, topic: str, message: Message) -> None:
-        """Return when the broker has the message. Raises ConnectionError, and ValueError if it is too large."""
+        """Publish a message, and return once the broker has it. Raises ConnectionError, or ValueError if it is too large."""
         ...
 
     def subscribe(self, topic: str, group: str, handler: Handler) -> AbstractAsyncContextManager[None]:
-        """Handle one message after the other until the block ends; then those that have arrived."""
+        """Handle messages one at a time during the block. On exit, handle the messages that have already arrived."""
         ...
 
 
@@ -89,7 +89,7 @@ class BuiltInBroker(Broker):
 
 @asynccontextmanager
 async def consume(broker: Broker, subscription: Subscription) -> AsyncIterator[None]:
-    """Subscribe at any broker. At a user's own, each parallel handler is a member of the group."""
+    """Subscribe at any broker. At a custom broker, each concurrent handler subscribes as a separate member of the group."""
 
     async def handler(message: Message) -> bool:
         failure = await subscription.handle(message)

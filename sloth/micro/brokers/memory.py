@@ -13,7 +13,7 @@ from sloth.micro.dropped_events import report_no_subscriber
 
 
 class MemoryBroker(BuiltInBroker):
-    """At most once, like NATS without JetStream. The members of a group take turns."""
+    """An in-process broker that delivers at most once, like NATS without JetStream. A group's members are served round-robin."""
 
     def __init__(self) -> None:
         self._topics: defaultdict[str, dict[str, deque[Backlog]]] = defaultdict(dict)

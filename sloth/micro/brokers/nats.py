@@ -1,4 +1,4 @@
-"""NATS with queue groups: `nats://HOST:4222`, at most once. With `?jetstream=true`, at least once.
+"""The NATS broker. `nats://HOST:4222` uses queue groups and delivers at most once; with `?jetstream=true`, at least once.
 
 The library's own reconnection is off. It gives up after some errors, accepts messages that it may never send, and does not
 create streams again on a server that came back empty. Here a lost connection is replaced, and everything is set up again.
@@ -40,7 +40,7 @@ class _Options(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class NatsBroker(BuiltInBroker):
-    """One connection, opened when it is needed."""
+    """A broker that uses one NATS connection, which is opened on demand."""
 
     def __init__(self, url: str) -> None:
         self._servers = url.partition("?")[0].split(",")
@@ -124,7 +124,7 @@ class NatsBroker(BuiltInBroker):
 
     @asynccontextmanager
     async def connected(self) -> AsyncIterator[Client]:
-        """Lend the connection. Raises ConnectionError, also for a failure in the block."""
+        """Yield the connected client. Raises ConnectionError, also for a NATS failure inside the block."""
         try:
             async with asyncio.timeout(WAIT):
                 client = await self._connect()

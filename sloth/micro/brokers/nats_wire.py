@@ -1,4 +1,4 @@
-"""What NATS with and without JetStream share."""
+"""Constants and helpers that are shared by NATS with and without JetStream."""
 
 from __future__ import annotations
 
@@ -14,14 +14,17 @@ _HEADER_FRAME = 16  # bytes around the headers, which count towards the server's
 
 
 def check_size(client: Client, message: Message, spare: int = 0) -> None:
-    """Raise ValueError for a message at which the server would close the connection. The library counts only the data."""
+    """Raise ValueError for a message so large that the server would close the connection.
+
+    The library counts only the data, not the headers.
+    """
     size = len(message.data) + _HEADER_FRAME + sum(len(f"{k}: {v}\r\n".encode()) for k, v in message.headers.items())
     if size > client.max_payload - spare:
         raise ValueError(f"it has {size} bytes, and the broker takes {client.max_payload - spare}")
 
 
 async def confirm(client: Client) -> None:
-    """Wait until the server has read all that was sent. The library writes its PING before what it has queued, hence two."""
+    """Wait until the server has read everything sent. Flushes twice, as the library sends its PING before queued data."""
     await client.flush(ANSWER_SECONDS)
     await client.flush(ANSWER_SECONDS)
     if not client.is_connected:

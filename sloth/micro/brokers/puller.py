@@ -1,4 +1,4 @@
-"""A subscription at JetStream. A replica takes only the messages that it can begin at once."""
+"""Consumes a subscription from JetStream. A replica fetches only the messages that it can start handling at once."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _KEPT = Counter("sloth_events_kept", "Events that were set aside after their las
 
 
 class Puller:
-    """One replica of a consumer. Its handlers outlive a connection, and answer over the next."""
+    """One replica of a JetStream consumer. Running handlers survive a lost connection, and acknowledge over the next one."""
 
     def __init__(self, subscription: Subscription, connect: Callable[[], Awaitable[Client]]) -> None:
         self._subscription, self._connect = subscription, connect
@@ -41,7 +41,7 @@ class Puller:
 
     @asynccontextmanager
     async def working(self) -> AsyncIterator[None]:
-        """Wait for the running handlers at the end of the block, and give back the messages of those that take too long."""
+        """On exit from the block, wait for the running handlers, and requeue the messages of handlers that take too long."""
         try:
             yield
         finally:
@@ -107,14 +107,14 @@ class Puller:
             log.warning("%s: the broker is away, and may repeat an event %s", self._subscription.group, self._subscription.topic)
 
     def _schedule_retry(self, attempts: int, start: float) -> float:
-        """Return the pause after a failure. It leaves gaps for new events, because the server delivers due repeats first."""
+        """Return the delay before a retry. Delays leave gaps for new events, as the server delivers due retries first."""
         now = time.monotonic()
         turn = max(self._next_retry, now)
         self._next_retry = turn + (now - start) / self._subscription.delivery.concurrency / _RETRY_SHARE
         return max(_REDELIVERY.backoff(attempts), turn - now)
 
     async def _handle(self, delivered: Msg) -> bool:
-        """Return whether the stream may forget the message."""
+        """Handle a message, and return whether the stream may delete it."""
         group, facts = self._subscription.group, delivered.metadata
         # Older publishers send no id.
         headers = {ID_HEADER: f"{facts.timestamp.timestamp():.0f}-{facts.sequence.stream}", **(delivered.headers or {})}

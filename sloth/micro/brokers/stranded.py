@@ -1,4 +1,4 @@
-"""The rule for subscriptions that have lost their handler. `deploy` applies it beforehand, and running services afterwards."""
+"""Detects subscriptions that have lost their handler. `deploy` checks before a rollout, and running services afterwards."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ class Version:
     subscriptions: frozenset[str]
 
     def strands(self, subscription: str, owner: str) -> bool:
-        """Tell whether a lasting subscription with this owner is the project's, and has no handler in this version."""
+        """Return whether a durable subscription with this owner belongs to the project but has no handler in this version."""
         is_ours = bool(self.owner) and self.owner in (SOLE_OWNER, owner)
         return is_ours and subscription not in self.subscriptions and not subscription.startswith(UNCLAIMED)
 
 
 def is_stranded(consumer: api.ConsumerInfo) -> bool:
-    """Judge a consumer by the version that this process runs."""
+    """Return whether a consumer has lost its handler in the version that this process runs."""
     is_read = bool(consumer.num_waiting)  # in a rollout, by a pod of the other version
     if is_read or consumer.config.inactive_threshold:
         return False

@@ -51,7 +51,7 @@ async def create_stream(client: Client) -> api.StreamConfig:
 
 
 async def prepare_stream(client: Client) -> None:
-    """Create the stream, or lift the age limit that an earlier release gave it. Warn of other limits that delete events."""
+    """Create the stream, or remove the age limit that an earlier release set. Warn about other limits that delete events."""
     config = await create_stream(client)
     if (config.max_age, config.retention) == (_FORMER_MAX_AGE, api.RetentionPolicy.INTEREST) and not config.description:
         with suppress(TimeoutError):  # the server does not answer a user who may not change streams
@@ -61,7 +61,7 @@ async def prepare_stream(client: Client) -> None:
 
 
 async def _lift_max_age(client: Client) -> None:
-    """Send the server's own JSON back: the library would drop the settings that it does not know."""
+    """Remove the stream's age limit by editing the server's own JSON, because the library would drop unknown settings."""
     info = await client.request(f"{api.DEFAULT_PREFIX}.STREAM.INFO.{STREAM}", b"", ANSWER_SECONDS)
     config = json.loads(info.data).get("config")
     if config:
@@ -77,7 +77,7 @@ def _warn_if_discarding(config: api.StreamConfig) -> None:
 
 
 async def store(client: Client, topic: str, message: Message) -> None:
-    """Return when the server has stored an event."""
+    """Publish an event, and return once the server has stored it."""
     send = partial(client.jetstream().publish, PREFIX + topic, message.data, headers=message.headers or None)
     try:
         await send()
@@ -87,7 +87,7 @@ async def store(client: Client, topic: str, message: Message) -> None:
 
 
 async def store_failed(client: Client, topic: str, message: Message) -> None:
-    """Return when the server has stored a failed event, which never expires. Raises ValueError if it is too large."""
+    """Store a failed event, which never expires, and wait for the server. Raises ValueError if the event is too large."""
     check_size(client, message)
     streams = client.jetstream()
     try:
@@ -135,7 +135,7 @@ async def _add_holder(streams: JetStreamContext, name: str, topic: str, seconds:
 
 
 async def prepare_topic(client: Client, topic: str, groups: Iterable[str]) -> None:
-    """Keep a topic's events for these handlers, however late they start."""
+    """Create consumers that keep a topic's events for the handlers in `groups`, however late those handlers start."""
     await hold_for_first_handler(client, topic)
     names = await _list_names(client.jetstream(), topic)
     for group in groups:
@@ -171,7 +171,7 @@ def read_owner(consumer: api.ConsumerInfo) -> str:
 
 
 async def _adjust_consumer(client: Client, consumer: api.ConsumerInfo) -> api.ConsumerInfo:
-    """Change settings one by one: a server may refuse any, by its version or its account's limits."""
+    """Update a consumer's settings one at a time, since a server may refuse any of them due to its version or account limits."""
     config, owner = consumer.config, os.environ.get(OWNER_VARIABLE, "")
     changes: dict[str, object] = {}
     if (config.max_deliver or 0) > 0:
@@ -190,7 +190,7 @@ async def _adjust_consumer(client: Client, consumer: api.ConsumerInfo) -> api.Co
 
 
 async def _change_consumer(client: Client, name: str, setting: str, value: object) -> None:
-    """Send the server's own JSON back, as for the stream."""
+    """Change one setting by editing the server's own JSON, because the library would drop unknown settings."""
     info = await client.request(f"{api.DEFAULT_PREFIX}.CONSUMER.INFO.{STREAM}.{name}", b"", ANSWER_SECONDS)
     config = json.loads(info.data).get("config", {})
     if "filter_subject" in config:

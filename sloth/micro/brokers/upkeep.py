@@ -1,4 +1,4 @@
-"""Looks after the events that wait in JetStream. The server cannot: its age limit deletes all alike, and tells nobody."""
+"""Monitors and prunes the events that wait in JetStream. The server's own age limit would delete any event, and silently."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ async def _find_oldest(manager: JetStreamContext, consumer: api.ConsumerInfo) ->
 
 
 async def drop_events(client: Client, consumer: str, *, before: datetime) -> int:
-    """Acknowledge a consumer's older events, and return their number. Unlike a purge, that takes none from other consumers."""
+    """Acknowledge a consumer's events older than `before`, and count them. Unlike a purge, this spares other consumers."""
     source = await client.jetstream().pull_subscribe_bind(consumer, streams.STREAM)
     count = 0
     try:

@@ -24,7 +24,7 @@ class Breaker:
 
 
 class Circuit:
-    """The state of one method. A trial that is cancelled or hangs needs no cleanup: the next one is due by the clock."""
+    """The circuit state of one method. A cancelled or hanging trial call needs no cleanup, as the next trial is due by time."""
 
     def __init__(self, breaker: Breaker, clock: Callable[[], float] = time.monotonic) -> None:
         self._breaker, self._clock = breaker, clock

@@ -1,4 +1,4 @@
-"""One call: its headers and deadline, the circuit breaker, and the retries."""
+"""Performs one client call, with its headers, deadline, circuit breaker and retries."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class Method:
         return request
 
     async def call(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
-        """The method's result. Raises Fault."""
+        """Call the method and return its result. Raises Fault."""
         request = self.write_request(args, kwargs)
 
         def send(pool: Pool, endpoint: Endpoint, left: float) -> Awaitable[Response]:
@@ -91,14 +91,14 @@ class Method:
         return self.decode(response.body, response.headers.get("content-type", ""))
 
     async def connect(self, request: Request) -> Socket:
-        """Open a stream. The client's timeout is for this alone. Raises Fault."""
+        """Open a stream. The client's timeout applies only to opening the stream. Raises Fault."""
         opened = await self._run(request, lambda pool, endpoint, _: pool.transport.connect(endpoint, request))
         if isinstance(opened, Response):
             raise Fault(502, f"{self._title}: expected a WebSocket, got the status {opened.status}", code="bad-answer")
         return opened
 
     def decode(self, data: bytes, content_type: str) -> Any:
-        """Raises Fault (502): an answer of the wrong type is not the mistake of whoever called us."""
+        """Decode a response. Raises Fault (502), since a response of the wrong type is not the mistake of our own caller."""
         try:
             if field := self.action.unreadable_field:
                 raise TypeError(f"{field} is written under a name that it does not read; add that name with AliasChoices")
@@ -128,13 +128,13 @@ class Method:
             metrics.SECONDS.labels(*self._labels).observe(time.monotonic() - start)
 
     def _is_own_refusal(self, fault: Fault) -> bool:
-        """Whether the callee refused this service, not its caller, who would be told to log in again for nothing."""
+        """Return whether the callee refused this service rather than our caller, who would needlessly be told to log in again."""
         if fault.status == 401:
             return not (self._speaks_for_caller and fault.field == "authorization")
         return fault.status == 407 or (fault.status == 403 and self._may_have_key)
 
     def _add_headers(self, headers: dict[str, str]) -> None:
-        """Arguments come before the client's options, and those before what the request in hand passes on."""
+        """Add the outgoing headers. Arguments override the client's options, which override the forwarded headers."""
         passed = outgoing_headers()
         inject(passed)
         if token := current().token:  # wherever the login had it
@@ -237,7 +237,7 @@ class Method:
 
 
 class _Unavailable(Exception):
-    """An attempt that another one may mend. The evidence is a note: a traceback shows it, but the caller's caller never."""
+    """A failed attempt that a retry may fix. `evidence` becomes a note, shown in tracebacks but never to the caller's caller."""
 
     def __init__(self, fault: Fault, evidence: str, *, sent: bool) -> None:
         self.fault, self.sent = fault, sent

@@ -1,4 +1,4 @@
-"""HTTP/1.1 and WebSockets, by aiohttp."""
+"""The client's transport for HTTP/1.1 and WebSockets, based on aiohttp."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class _Connector(aiohttp.TCPConnector):
 
 
 class Http1Transport(Transport):
-    """For the running loop. Keeps no cookies: one client serves many users."""
+    """The HTTP/1.1 transport of the running event loop. Keeps no cookies, because one client serves many users."""
 
     def __init__(self, tls: SSLContext | None = None) -> None:
         timeout = aiohttp.ClientTimeout(sock_connect=CONNECT_SECONDS)

@@ -1,4 +1,4 @@
-"""HTTP/2, by the library h2: all calls to an endpoint share one connection.
+"""The client's transport for HTTP/2, based on the library h2. All calls to an endpoint share one connection.
 
 httpx2 is built on h2 too, but cannot serve here. It drops an answer that comes before the request was sent to its end, as a 401
 or 413 does, and it fails the calls in flight when a server announces its shutdown.
@@ -33,7 +33,7 @@ _SILENT_SECONDS = 5  # without a byte from the server, after which a cancelled c
 
 
 class Http2Transport(Transport):
-    """Without TLS too (RFC 9113, 3.3: prior knowledge). `streams` carries the WebSockets."""
+    """The HTTP/2 transport, which also works without TLS (RFC 9113, 3.3: prior knowledge). WebSockets go through `streams`."""
 
     def __init__(self, tls: ssl.SSLContext | None, streams: Transport) -> None:
         self._tls, self._streams = tls, streams
@@ -85,7 +85,7 @@ class Http2Transport(Transport):
 
 class _State(H2Connection):
     def _receive_goaway_frame(self, frame: Any) -> tuple[list[Any], list[events.Event]]:
-        """h2 takes GOAWAY for the end. By RFC 9113, 6.8, the streams up to the one that it names go on."""
+        """Let the streams up to the last one in GOAWAY continue (RFC 9113, 6.8). h2 would end the connection at once."""
         event = events.ConnectionTerminated()
         event.last_stream_id = frame.last_stream_id
         return [], [event]
@@ -103,7 +103,7 @@ class _Exchange:
 
 
 class _Connection(asyncio.Protocol):
-    """`accepting`: whether new calls may use it."""
+    """One HTTP/2 connection. `accepting` says whether new calls may use the connection."""
 
     def __init__(self, open_connections: set[_Connection]) -> None:
         self.accepting, self._settled, self._problem = True, False, "the server closes the connection"
@@ -142,7 +142,7 @@ class _Connection(asyncio.Protocol):
         self._transport.abort()
 
     async def is_usable(self) -> bool:
-        """Lets the loop read first what has come on an idle connection: it may be its end."""
+        """Return whether a call may use the connection. Pending data on an idle connection is read first: it may be a close."""
         while self.accepting and not self._transport.is_closing():
             if self._exchanges or not is_readable(self._transport):
                 return True
@@ -151,7 +151,7 @@ class _Connection(asyncio.Protocol):
         return False
 
     async def exchange(self, head: dict[str, str], body: bytes) -> Response:
-        """Raises TransportError."""
+        """Send a request and return its response. Raises TransportError."""
         state = self._state
         while self.accepting and not (self._settled and len(self._exchanges) < state.remote_settings.max_concurrent_streams):
             await self._changed.wait()

@@ -17,7 +17,7 @@ App = Callable[[Any, Any, Any], Awaitable[None]]
 
 
 class MemoryTransport(Transport):
-    """The app runs in a task of its own, as in a server, so that its context variables do not reach the caller."""
+    """Calls an ASGI app in this process. The app runs in its own task, so its context variables do not reach the caller."""
 
     def __init__(self, app: App) -> None:
         self._app = app
@@ -55,7 +55,7 @@ def _build_scope(kind: str, request: Request) -> Message:
 
 
 class _Socket:
-    """Both queues are short, so that a fast side waits for the slow one, as over a network."""
+    """An in-memory WebSocket. Both queues are short, so that the fast side waits for the slow side, as over a network."""
 
     def __init__(self, app: App, scope: Message) -> None:
         self._to_app, self._from_app = asyncio.Queue[Message](16), asyncio.Queue[Message](16)

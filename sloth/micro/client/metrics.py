@@ -1,4 +1,4 @@
-"""What clients count. A service shows it at /-/metrics."""
+"""Defines the clients' metrics, which a service exposes at /-/metrics."""
 
 from prometheus_client import Counter, Gauge, Histogram
 

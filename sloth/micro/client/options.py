@@ -13,7 +13,7 @@ from sloth.micro.registries import Registry
 
 
 class ClientOptions(TypedDict, total=False):
-    """docs/reference/service-clients.md has their defaults."""
+    """The keyword options of a client. Their defaults are in docs/reference/service-clients.md."""
 
     name: str  # in the registry
     registry: Registry | str

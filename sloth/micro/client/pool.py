@@ -1,4 +1,4 @@
-"""The endpoints of one service: kept current from the registry, checked, and used in turn."""
+"""Tracks the endpoints of one service: updated from the registry, health-checked, and used round-robin."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _BACKOFF = Policy(first=0.2, longest=3)
 
 
 class Pool:
-    """`source` is a registry, or a list that never changes. `problem` says why the registry cannot be read."""
+    """The endpoints of one service. `source` is a registry or a fixed list. `problem` says why the registry is unreadable."""
 
     def __init__(self, name: str, source: Registry | Sequence[Endpoint], transport: Transport) -> None:
         self.name, self.transport, self.problem = name, transport, ""
@@ -39,7 +39,7 @@ class Pool:
             resources().run(self._follow(source))
 
     def choose(self, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
-        """A healthy endpoint that was not tried yet. An ejected one is still better than none."""
+        """Return the next endpoint that is not in `tried`. An ejected endpoint is chosen only if no healthy one is left."""
         untried = [each for each in self._endpoints if each not in tried] if tried else self._endpoints
         healthy = [each for each in untried if each.url not in self._ejected] if self._ejected else untried
         choices = healthy or untried
@@ -51,7 +51,7 @@ class Pool:
         return any(each not in tried for each in self._endpoints)
 
     def report(self, endpoint: Endpoint, *, healthy: bool) -> None:
-        """Eject an endpoint, or take it back."""
+        """Eject an unhealthy endpoint, or restore a healthy endpoint."""
         if healthy == (endpoint.url not in self._ejected) or endpoint not in self._endpoints:
             return
         self._ejected ^= {endpoint.url}
@@ -74,7 +74,7 @@ class Pool:
             resources().run(self._keep_checking())
 
     async def _follow(self, registry: Registry) -> None:
-        """While the registry is down, the last endpoints stay."""
+        """Keep the endpoints in sync with the registry. While the registry is down, the last known endpoints stay."""
         failures = 0
         while True:
             try:
@@ -98,7 +98,7 @@ class Pool:
                 await asyncio.gather(*map(self._check, self._endpoints))
 
     async def _check(self, endpoint: Endpoint) -> None:
-        """An app of another framework has no such path; its 404 shows that it runs."""
+        """Check an endpoint's readiness path. A 404 counts as healthy, since apps of other frameworks have no such path."""
         healthy = False
         with suppress(TransportError, TimeoutError):
             async with asyncio.timeout(_CHECK_TIMEOUT):

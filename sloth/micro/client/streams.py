@@ -16,7 +16,7 @@ from sloth.micro.per_loop import cancel
 
 
 async def read_stream(method: Method, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> AsyncGenerator[Any, None]:
-    """The server's messages. Raises Fault, also if the connection is lost: a stream that was cut never looks complete."""
+    """Yield the server's messages. Raises Fault, also if the connection is lost, so a cut stream never looks complete."""
     request = method.write_request(args, kwargs)
     socket = await method.connect(request)
     sender, parameter = None, method.action.find("messages")
@@ -41,7 +41,7 @@ async def read_stream(method: Method, args: tuple[Any, ...], kwargs: Mapping[str
 
 
 async def _receive(socket: Socket, sender: asyncio.Task[None] | None) -> bytes | Closed:
-    """Raises what the caller's own iterator raised: the server would wait for its next message for ever."""
+    """Receive the next frame. Re-raises an error of the caller's iterator, or the server would wait forever for a message."""
     if sender is None or sender.done():
         if sender:
             sender.result()

@@ -1,4 +1,4 @@
-"""An object with the methods of a service, each of which sends a request."""
+"""Generates a client: an object with the methods of a service, each of which sends a request."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ S = TypeVar("S", bound=ServiceLike)
 
 
 def create_client(service: type[S], url: str | Sequence[str] = (), **options: Unpack[ClientOptions]) -> S:
-    """Opens nothing and does not read the environment, so it may be called at import time. Raises ConfigError, TypeError."""
+    """Create a typed client. Opens nothing and does not read the environment, so it may be called at import time.
+
+    Raises ConfigError or TypeError.
+    """
     if unknown := sorted(options.keys() - ClientOptions.__optional_keys__):
         raise TypeError(f"client() got an unexpected keyword argument {unknown[0]!r}")
     if not (options.get("timeout", 1) > 0 and options.get("retries", 0) >= 0):
@@ -50,7 +53,10 @@ def _create_method(action: Action, *, blocks: bool) -> Callable[..., Any]:
         return read_stream(self._methods[action.name], args, kwargs)
 
     def call_def(self: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """Wait in a handler's thread: the type of a `def` route promises the answer, so no checker asks for `run_async`."""
+        """Call a `def` route, blocking if in a handler's thread.
+
+        The route's type promises the response itself, so no type checker asks for `run_async`.
+        """
         start = partial(call, self, *args, **kwargs)
         return run_async(start()) if is_in_thread() else PendingCall(start, action.name)
 

@@ -1,4 +1,4 @@
-"""What a client talks to: from its options and the environment to a pool of the running loop."""
+"""Resolves a client's options and the environment to an endpoint pool of the running event loop."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _HERE = (Endpoint("memory"),)
 
 
 class Target:
-    """Clients with the same target share one pool, so a client may be created for each call."""
+    """The service that a client calls. Clients with the same target share one pool, so a client may be created per call."""
 
     def __init__(self, service: type[ServiceLike], urls: Sequence[str], options: ClientOptions) -> None:
         self.name = options.get("name") or service.service_name()
@@ -35,7 +35,7 @@ class Target:
         self._key = self.name, self._urls, options.get("http2"), options.get("tls"), id(options.get("transport"))
 
     def find_pool(self) -> Pool:
-        """Raises ConfigError."""
+        """Return the shared endpoint pool for this target, creating it if needed. Raises ConfigError."""
         share = resources().share
         if self._urls:
             return share(self._key, lambda: Pool(self.name, self._endpoints, self._open_transport()))
@@ -65,7 +65,10 @@ def _open_http2(tls: ssl.SSLContext | None) -> Transport:
 
 
 def _load_tls() -> ssl.SSLContext | None:
-    """A service shows the certificate that it serves with, and trusts the authority that it trusts for its callers."""
+    """Build the client's TLS context from SLOTH_TLS_*.
+
+    A service presents its own server certificate, and trusts the CA that it also trusts for its callers.
+    """
     certificate, key, ca = (os.environ.get(f"SLOTH_TLS_{part}") or None for part in ("CERT", "KEY", "CA"))
     if not (certificate or ca):
         return None

@@ -1,4 +1,4 @@
-"""What every transport offers."""
+"""Defines the interface that every client transport implements."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ IDLE_SECONDS = 15.0  # shorter than servers keep a connection, so that they neve
 
 
 class TransportError(Exception):
-    """No answer. `sent` is False only if the server cannot have seen the request."""
+    """A request got no response. `sent` is False only if the server cannot have seen the request."""
 
     def __init__(self, cause: BaseException | str, *, sent: bool) -> None:
         super().__init__(str(cause) or type(cause).__name__)
@@ -23,7 +23,7 @@ class TransportError(Exception):
 
 
 class Response(NamedTuple):
-    """`headers` is read with names in lower case."""
+    """An HTTP response. Look up `headers` by lower-case names."""
 
     status: int
     headers: Mapping[str, str]
@@ -53,12 +53,12 @@ class Transport(Protocol):
     async def send(self, endpoint: Endpoint, method: str, request: Request) -> Response: ...
 
     async def connect(self, endpoint: Endpoint, request: Request) -> Socket | Response:
-        """Open a WebSocket, or return the answer that refused it."""
+        """Open a WebSocket, or return the response that refused the handshake."""
         ...
 
 
 def is_readable(transport: asyncio.Transport) -> bool:
-    """Whether something has come that the event loop has not read yet. On an idle connection that is usually its end."""
+    """Return whether data has arrived that the event loop has not read. On an idle connection, that usually means a close."""
     if transport.is_closing() or (socket := transport.get_extra_info("socket")) is None or socket.fileno() < 0:
         return True
     if not hasattr(select, "poll"):  # Windows; elsewhere `select` fails from the 1024th file on

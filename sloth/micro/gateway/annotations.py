@@ -1,4 +1,4 @@
-"""Routes as annotations of a Service.
+"""Encodes routes as annotations of a Service, and reads them back.
 
 A gateway refuses a route with a field that it does not know, and older ones serve during a rollout. So owned prefixes and size
 limits have annotations of their own.

@@ -1,4 +1,4 @@
-"""Where cached answers lie. Envoy asks here after its guards (envoy/cache.lua).
+"""Stores the gateway's cached responses. Envoy queries this cache after its guards (envoy/cache.lua).
 
 Envoy's own cache filters do not serve: they skip requests with `Authorization`, nothing invalidates them, and the one in
 memory has no bound.
@@ -26,7 +26,7 @@ class _Entry(NamedTuple):
 
 
 class ResponseCache:
-    """At most `size` bytes; the least recently used go first."""
+    """A cache of at most `size` bytes, which evicts the least recently used responses first."""
 
     def __init__(self, size: int = 0, clock: Callable[[], float] = time.monotonic) -> None:
         self.size = size
@@ -36,15 +36,15 @@ class ResponseCache:
         self._generations: dict[str, bytes] = defaultdict(secrets.token_bytes)
 
     def ticket(self, service: str, request: bytes) -> str:
-        """The key of a request. An answer that was under way during a write is stored under a key that nobody asks for again."""
+        """Return a request's cache key. A response that was in flight during a write gets a key that is never used again."""
         return hashlib.sha256(self._generations[service] + request).hexdigest()
 
     def invalidate(self, service: str) -> None:
-        """Forget the answers of a service."""
+        """Invalidate the cached responses of a service."""
         self._generations.pop(service, None)
 
     def lookup(self, ticket: str) -> tuple[bytes, int] | None:
-        """An answer that is still fresh, and its age in seconds."""
+        """Return a response that is still fresh and its age in seconds, or None."""
         entry = self._entries.get(ticket)
         if not entry or (age := self._clock() - entry.stored) >= entry.seconds:
             return None
@@ -52,7 +52,7 @@ class ResponseCache:
         return entry.content, int(age)
 
     def store(self, ticket: str, content: bytes, seconds: float) -> None:
-        """Keep an answer."""
+        """Cache a response for `seconds`."""
         if old := self._entries.pop(ticket, None):
             self._used -= len(old.content) + _OVERHEAD
         self._entries[ticket] = _Entry(content, self._clock(), seconds)
@@ -63,7 +63,7 @@ class ResponseCache:
 
 @asynccontextmanager
 async def serve_cache(cache: ResponseCache, socket: str) -> AsyncIterator[None]:
-    """Answer Envoy at a Unix socket."""
+    """Serve the cache to Envoy on a Unix socket."""
 
     async def answer(request: web.BaseRequest) -> web.Response:
         value, body = request.headers["x-value"], await request.read()

@@ -1,4 +1,4 @@
-"""Who gets which path: from what services claim to the table that the gateway serves."""
+"""Decides which service gets which path, turning the services' claims into the route table that the gateway serves."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ BLOCKED = "the gateway blocks the method"
 
 
 class Claimant(Struct, frozen=True, kw_only=True):
-    """A service and the routes that it asks for. `refused` are those that could not even be read."""
+    """A service and the routes that it claims. `refused` holds the routes that could not even be parsed."""
 
     name: str
     namespace: str = ""
@@ -39,24 +39,24 @@ class Claimant(Struct, frozen=True, kw_only=True):
 
     @property
     def issuer(self) -> str:
-        """The name of its own issuer, which versions with the same keys share; "" if it has none."""
+        """The name of the service's own issuer, shared by versions with the same keys; "" if the service has none."""
         return f"{self.key}@{hashlib.sha256(repr(self.jwt).encode()).hexdigest()[:16]}" if self.jwt else ""
 
     @property
     def key(self) -> str:
-        """`namespace/name`; on a laptop, the name."""
+        """The service's `namespace/name`, or only the name on a laptop."""
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 
 class Accepted(Struct, frozen=True):
-    """`hidden`: internal or refused routes of the same service, which requests must not reach through this one."""
+    """An accepted route. `hidden` holds the service's internal or refused routes, which must not be reachable through it."""
 
     route: Route
     hidden: tuple[Route, ...] = ()
 
 
 class Table(Struct, frozen=True):
-    """The verdict. The `service` of each route is its claimant's `key`."""
+    """The accepted and refused routes of all services. The `service` of each route is its claimant's `key`."""
 
     accepted: list[Accepted] = []
     refused: list[Refusal] = []
@@ -70,11 +70,11 @@ class Table(Struct, frozen=True):
 
     @property
     def served(self) -> list[Accepted]:
-        """All that leads to a service."""
+        """All routes that lead to a service."""
         return [*self.accepted, *self.implied, *self.owned]
 
     def at(self, hosts: tuple[str, ...]) -> Table:
-        """The part that is served under these host names."""
+        """Return the part of the table that is served under these host names."""
         return replace(
             self,
             accepted=[each for each in self.accepted if each.route.hosts == hosts],
@@ -127,7 +127,7 @@ def decide_claims(claimants: Iterable[Claimant], settings: GatewaySettings, name
 
 
 def _join_versions(table: Table) -> Table:
-    """List once what several versions of a service have in common."""
+    """Merge the entries that several versions of a service have in common."""
     return replace(
         table,
         accepted=_share_routes(table.accepted),
@@ -140,7 +140,10 @@ def _join_versions(table: Table) -> Table:
 
 
 def _share_routes(routes: Iterable[Accepted]) -> list[Accepted]:
-    """Join the routes that versions declare alike. Where they differ, Envoy takes the first, which leads only to its pods."""
+    """Merge the routes that versions declare identically.
+
+    Of differing routes Envoy takes the first, which leads only to the pods of its version.
+    """
     joined: dict[tuple[Route, ...], Accepted] = {}
     for each in routes:
         key = tuple(replace(route, source="", versions=()) for route in (each.route, *each.hidden))
@@ -156,7 +159,7 @@ def _are_rivals(one: Route, other: Route) -> bool:
 
 
 def _place_routes(claimant: Claimant, hosts: tuple[str, ...]) -> Claimant:
-    """Give each route the address at which callers see it."""
+    """Give each route the path and hosts at which callers see it."""
     versions, issuer = (claimant.version,) if claimant.version else (), claimant.issuer
 
     def place(route: Route) -> Route:
@@ -169,7 +172,7 @@ def _place_routes(claimant: Claimant, hosts: tuple[str, ...]) -> Claimant:
 
 
 def _decide_prefixes(claimant: Claimant, judge: Callable[[Route], str], table: Table) -> Claimant:
-    """Add the prefixes that a service owns to the table. Returns it with its other routes."""
+    """Add the prefixes that a service owns to the table. Return the claimant with its remaining routes."""
     granted: list[str] = []
     for route in (each for each in claimant.routes if each.owns):
         place = (route.hosts, route.path.rstrip("/"))
@@ -191,7 +194,7 @@ def _decide_prefixes(claimant: Claimant, judge: Callable[[Route], str], table: T
 
 
 def _decide_service(claimant: Claimant, judge: Callable[[Route], str], table: Table) -> tuple[list[Route], list[Route]]:
-    """Add one service to the table. Returns its routes that are served, and those that are not."""
+    """Add one service to the table. Return its served routes and its unserved routes."""
     accepted, internal = [], []
     routes, refused = _drop_duplicates(claimant, table)
     for route in routes:
@@ -222,7 +225,10 @@ def refuse_service(name: str, reason: str, source: str = "") -> Refusal:
 
 
 def _drop_duplicates(claimant: Claimant, table: Table) -> tuple[list[Route], list[Refusal]]:
-    """The first of equal routes. It is refused too if their rules differ: `/u/{id:int}` and `/u/{name}` look alike from here."""
+    """Keep only the first of equal routes, and refuse even that one if their rules differ.
+
+    `/u/{id:int}` and `/u/{name}` look alike to the gateway.
+    """
     declared = [route for route in claimant.routes if not route.implied]
     if len(declared) + len(claimant.refused) > MAX_ROUTES:
         table.refused.append(refuse_service(claimant.key, f"it has more than {MAX_ROUTES} routes"))
@@ -274,7 +280,7 @@ def _middleware_objections(route: Route, settings: GatewaySettings) -> Iterator[
 
 
 def own_paths(settings: GatewaySettings) -> list[str]:
-    """The paths that the gateway answers itself."""
+    """Return the paths that the gateway serves itself."""
     return [
         HEALTH_PATH,
         *([METRICS_PATH] if settings.public_metrics else []),
@@ -287,7 +293,10 @@ def _share_requests(one: Route, other: Route) -> bool:
 
 
 def _with_hidden(accepted: list[Route], unserved: list[Route]) -> list[Accepted]:
-    """Raises ValueError where the pairs are too many for everybody's table."""
+    """Pair each accepted route with the unserved routes that it would expose.
+
+    Raises ValueError if there are too many pairs for the table that all services share.
+    """
     index, found, pairs = PathIndex[Route](), [], 0
     for route in unserved:
         if route.path.startswith("/") and len(route.path) - len(route.prefix) <= MAX_PATH:  # its service may serve it

@@ -1,4 +1,4 @@
-"""Which project a login cookie belongs to. envoy/cookies.lua enforces it.
+"""Decides which project a login cookie belongs to. envoy/cookies.lua enforces the decision.
 
 A browser sends a cookie to every project on its host, and lets each of them set it, even from a subdomain.
 So one project keeps a name, and the cookies that others call so are stored under a name that ends with their project.
@@ -14,7 +14,7 @@ MAX_COOKIES = 8  # of one project: each of its routes lists them
 
 
 class Jar(Struct, frozen=True):
-    """The cookies of a project that have another name in the browser."""
+    """The cookies of a project that are stored under a different name in the browser."""
 
     project: str
     renamed: tuple[str, ...]
@@ -29,7 +29,7 @@ class CookieClaims:
         self._keepers: dict[str, str] = {}  # by name
 
     def add(self, service: str, project: str, names: set[str], *, may_keep: bool) -> bool:
-        """Return False if the project would have too many."""
+        """Register a service's login cookies. Return False if the project would have too many cookies."""
         if len(self._names[project] | names) > MAX_COOKIES:
             return False
         self._projects[service] = project
@@ -39,7 +39,7 @@ class CookieClaims:
         return True
 
     def list_jars(self) -> dict[str, Jar]:
-        """Return them by service; none where nothing must be kept apart."""
+        """Return the renamed cookies by service, or an empty dict if no cookies must be kept apart."""
         jars = {
             project: Jar(project, tuple(sorted(name for name in {*own, *self._keepers} if self._keepers.get(name) != project)))
             for project, own in self._names.items()

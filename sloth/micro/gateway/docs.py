@@ -21,14 +21,17 @@ _MAX_DEPTH = 100
 
 
 def docs_pages(table: Table) -> dict[str, tuple[str, str]]:
-    """By path: media type and text."""
+    """Map the paths of the documentation page and of the OpenAPI document to their media type and text."""
     page = files(__package__).joinpath("docs.html").read_text(encoding="utf-8")
     document = msgspec.json.encode(merge_openapi(table)).decode()
     return {DOCS_PATH: ("text/html; charset=utf-8", page), OPENAPI_PATH: ("application/json", document)}
 
 
 def merge_openapi(table: Table) -> dict[str, Any]:
-    """Only what accepted routes refer to is published. Where names clash, the later service's get its name in front."""
+    """Merge the services' OpenAPI documents, publishing only what accepted routes refer to.
+
+    If names clash, those of the later service are prefixed with that service's name.
+    """
     by_service = defaultdict(list)
     for each in table.accepted:
         by_service[each.route.service].append(each.route)
@@ -54,7 +57,7 @@ def merge_openapi(table: Table) -> dict[str, Any]:
 def _describe(
     route: Route, operation: dict[str, Any], document: dict[str, Any], ids: set[str], schemes: Schemes
 ) -> dict[str, Any]:
-    """Rules are those that the gateway enforces. The service's document adds its own guards and `security`."""
+    """Describe a route with the rules that the gateway enforces, plus the guards and `security` of the service's document."""
     described = {name: value for name, value in operation.items() if name not in ("security", "servers", "operationId")}
     if isinstance(name := operation.get("operationId"), str):
         described["operationId"] = name = f"{_prefix(route.service)}{name}" if name in ids else name
@@ -114,7 +117,7 @@ def _used_components(operations: list[dict[str, Any]], components: dict[str, Any
 
 
 def _rewrite(value: Any, rename: Callable[[str, str], str], depth: int = 0) -> Any:
-    """A copy with other names in its references, also those of a discriminator's mapping."""
+    """Return a copy of `value` with renamed references, including those in a discriminator's mapping."""
     if depth > _MAX_DEPTH:
         raise ValueError("nested too deeply")
     if isinstance(value, dict):

@@ -1,4 +1,4 @@
-"""Fetches the OpenAPI documents of Services, in the background and within bounds."""
+"""Fetches the OpenAPI documents of Services in the background, with limits on time and size."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Source = tuple[str, Sequence[tuple[str, int]]]  # the document's path, and the e
 
 
 async def fetch_document(host: str, port: int, path: str) -> dict[str, Any]:
-    """Raises ValueError with the reason."""
+    """Download and parse an OpenAPI document. Raises ValueError with the reason."""
     url = f"http://{f'[{host}]' if ':' in host else host}:{port}{path}"
     headers, content = {"accept": "application/json", "accept-encoding": "identity"}, bytearray()
     try:
@@ -45,7 +45,7 @@ async def fetch_document(host: str, port: int, path: str) -> dict[str, Any]:
 
 
 def _limit_depth(document: dict[str, Any], path: str) -> dict[str, Any]:
-    """Comparing a deeper one could exhaust the stack, and end the pilot."""
+    """Reject a deeply nested document, because comparing it could exhaust the stack and end the pilot process."""
     level: list[Any] = [document]
     for _ in range(_MAX_DEPTH):
         children = (child for each in level for child in (each.values() if isinstance(each, dict) else each))
@@ -56,7 +56,11 @@ def _limit_depth(document: dict[str, Any], path: str) -> dict[str, Any]:
 
 
 class DocumentFetcher:
-    """`documents` has, by Service, the last document that arrived, or why none did. `file` keeps them for the next pilot."""
+    """Keeps the Services' OpenAPI documents up to date.
+
+    `documents` maps each Service to its last document, or to the reason why none arrived. `file` saves them for the next pilot
+    process.
+    """
 
     def __init__(self, file: Path, changed: Callable[[], None]) -> None:
         self.documents: dict[str, dict[str, Any] | str] = {}
@@ -67,7 +71,7 @@ class DocumentFetcher:
             self.documents = msgspec.json.decode(file.read_bytes())
 
     def follow(self, sources: Mapping[str, Source]) -> None:
-        """Fetch these from now on; at once where path or endpoints have changed."""
+        """Fetch from `sources` from now on. A source whose path or endpoints have changed is fetched at once."""
         for key, (source, task) in list(self._tasks.items()):
             if sources.get(key) != source:
                 task.cancel()

@@ -1,4 +1,4 @@
-"""The exit: the same routes as objects of the Gateway API and of Envoy Gateway 1.9.
+"""Exports the gateway's routes as objects of the Gateway API and of Envoy Gateway 1.9.
 
 What they cannot express is refused if it protects something, and else warned about.
 """
@@ -46,7 +46,7 @@ _DIFFERENCES = (
 def export_objects(
     table: Table, settings: GatewaySettings, namespace: str, ports: Mapping[str, int] | None = None
 ) -> tuple[list[Object], list[str]]:
-    """Objects and warnings. `ports`: of the Services by their key, where not 80. Raises ConfigError."""
+    """Return the objects and warnings. `ports` maps a Service's key to its port, if that is not 80. Raises ConfigError."""
     index = PathIndex[Route]()
     for each in table.accepted:
         index.add(each.route.path, each.route)
@@ -142,7 +142,7 @@ def _gateway(settings: GatewaySettings, namespace: str, served: set[str]) -> lis
 
 
 def _route_objects(accepted: Accepted, settings: GatewaySettings, gateway_namespace: str, port: int) -> Iterator[Object]:
-    """An HTTPRoute for each route, with policies of the same name. Policies come first, so that no route is ever without."""
+    """Yield a route's HTTPRoute and its policies of the same name. Policies come first, so the route is never without them."""
     route = accepted.route
     own_namespace, _, service = route.service.rpartition("/")
     namespace, words = own_namespace or gateway_namespace, f"{service} {route.method} {route.path}"
@@ -201,7 +201,7 @@ def _rule(route: Route, settings: GatewaySettings) -> Object:
 
 
 def _duration(seconds: float) -> str:
-    """Whole numbers of at most five digits (GEP-2257)."""
+    """Format seconds as a Gateway API duration, which has whole numbers of at most five digits (GEP-2257)."""
     whole, rest = divmod(round(seconds * 1000), 1000)
     return f"{whole}s{f'{rest}ms' if rest else ''}"
 

@@ -1,4 +1,4 @@
-"""A route's chain of middleware as one link."""
+"""Merges a route's chain of middleware into a single set of changes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sloth.micro.routes import Route, parse_size
 
 @dataclass(frozen=True)
 class Chain:
-    """Headers map to their new values and fields to their new names; an empty text removes one."""
+    """The combined effect of a route's middleware. Headers map to new values, and fields to new names; "" means removal."""
 
     request_headers: dict[str, str]
     response_headers: dict[str, str]
@@ -20,7 +20,7 @@ class Chain:
 
 
 def merge_chain(route: Route, settings: GatewaySettings) -> Chain:
-    """Each link works on the result of those before it."""
+    """Merge a route's middleware in order, so that each middleware works on the result of the previous ones."""
     links = [settings.middleware[name] for name in route.rules.middleware]
     fields: dict[str, str] = {}
     for link in links:

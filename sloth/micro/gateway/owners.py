@@ -1,4 +1,4 @@
-"""Owned prefixes: the routes that one stands for, and the paths below it that its app does not get."""
+"""Expands an owned path prefix into routes, and finds the paths below the prefix that its app must not get."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.micro.routes import METHODS, Route, check_path
 
 
 def list_templates(prefix: str) -> list[str]:
-    """Return the templates of a prefix itself and of all below it."""
+    """Return two path templates: the prefix itself, and all paths below the prefix."""
     return [prefix, prefix.rstrip("/") + "/{path:path}"]
 
 

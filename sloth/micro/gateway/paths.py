@@ -22,12 +22,12 @@ def shape_of(path: str) -> str:
 
 
 def static_prefix(path: str) -> str:
-    """What every matching request starts with."""
+    """Return the fixed text with which every request that matches the template starts."""
     return path[: len(path) - len(_PLAIN.sub("", path, count=1))]
 
 
 def to_regex(path: str) -> str:
-    """For RE2 and the path of a request. Encoded characters match too, since services decode them."""
+    """Convert a template to an RE2 pattern for a request's path. Encoded characters match too, since services decode them."""
     pieces = re.findall(r"\{\*?\}|.", shape_of(path))
     return "".join({_ANY: _VALUE, _REST: _VALUES}.get(piece) or _spellings(piece) for piece in pieces)
 
@@ -40,7 +40,7 @@ def _spellings(character: str) -> str:
 
 
 def specificity(path: str) -> list[tuple[int, int]]:
-    """Sorts the more specific first: from the left, fixed text beats a parameter, which beats the rest of the path."""
+    """Return a key that sorts specific templates first: from the left, fixed text beats a parameter, then a catch-all."""
     segments = shape_of(path).split("/")
     return [(2 if each == _REST else int(_ANY in each), -len(each.replace(_ANY, ""))) for each in segments]
 
@@ -51,13 +51,13 @@ def is_under(path: str, prefix: str) -> bool:
 
 
 def covers(general: str, special: str) -> bool:
-    """Of two templates that overlap: whether the first surely matches all that the second does."""
+    """Given two overlapping templates, return whether `general` certainly matches every path that `special` matches."""
     pairs = zip(shape_of(general).split("/"), shape_of(special).split("/"), strict=False)
     return all(ours in (theirs, _REST) or (ours == _ANY and theirs != _REST) for ours, theirs in pairs)
 
 
 class PathIndex(Generic[T]):
-    """Values by template, in a tree of segments."""
+    """An index of values by path template, stored as a tree of segments."""
 
     def __init__(self) -> None:
         self._fixed: dict[str, PathIndex[T]] = {}
@@ -72,7 +72,7 @@ class PathIndex(Generic[T]):
         node._values.append(value)
 
     def overlapping(self, path: str) -> Iterator[T]:
-        """The values of all templates that share a request with this one."""
+        """Yield the values of all templates that can match the same request as `path`."""
         return self._search(shape_of(path).split("/"))
 
     def _search(self, segments: list[str]) -> Iterator[T]:
@@ -94,7 +94,10 @@ class PathIndex(Generic[T]):
 
 
 def _may_meet(one: str, other: str) -> bool:
-    """Judged by the text before the first and after the last parameter: in doubt, two segments meet."""
+    """Return whether two segments can match the same text.
+
+    Only the text before the first and after the last parameter is compared; in doubt, they overlap.
+    """
     if _ANY not in one:
         one, other = other, one
     if _ANY not in one:

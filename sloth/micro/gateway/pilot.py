@@ -51,7 +51,10 @@ def load_settings(file: Path) -> GatewaySettings:
 
 
 class Pilot:
-    """Publishes nothing before it knows all Services, so a restart takes no route away."""
+    """Keeps Envoy's configuration in sync with the cluster's Services.
+
+    Publishes nothing before it knows all Services, so that a restart removes no route.
+    """
 
     def __init__(self, client: AsyncClient, publisher: Publisher, *, settings: Path, folder: Path, namespace: str) -> None:
         self._client, self._publisher, self._settings_file, self._namespace = client, publisher, settings, namespace
@@ -65,7 +68,7 @@ class Pilot:
         self._grouped: object = None  # what they were found in
 
     async def run(self) -> None:
-        """Until it is cancelled. No failure of the API ends it."""
+        """Watch the cluster until cancelled. No failure of the API ends the loop."""
         async with aclosing(self._fetcher), asyncio.TaskGroup() as tasks:
             tasks.create_task(self._report_refusals())
             while True:
@@ -232,7 +235,7 @@ def _every_address() -> str:
 
 
 def main() -> int:
-    """The command of the pilot's containers."""
+    """Run the pilot, as the entry point of its containers."""
     parser = argparse.ArgumentParser(prog="python -m sloth.micro.gateway.pilot", description=__doc__)
     parser.add_argument("--settings", type=Path, required=True, help="JSON; read again when it changes")
     parser.add_argument("--folder", type=Path, required=True, help="shared with Envoy")

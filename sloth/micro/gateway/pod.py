@@ -1,4 +1,4 @@
-"""What a pod of the gateway needs: an init container `pilot --init`, then the containers Envoy and pilot, which share a folder.
+"""Defines the gateway's pod: an init container `pilot --init`, then the containers Envoy and pilot, which share a directory.
 
 Both run as the same user. Envoy's `preStop` sleeps `DRAIN_SECONDS`; the pilot gets its SIGTERM at once, and drains meanwhile.
 """
@@ -26,7 +26,7 @@ CLUSTER_RULES = (
 
 
 def envoy_arguments(folder: str | Path, workers: int = 2) -> list[str]:
-    """What follows `envoy` on its command line."""
+    """Return the command-line arguments for `envoy`."""
     return [
         *(
             "--config-path",
@@ -42,7 +42,7 @@ def envoy_arguments(folder: str | Path, workers: int = 2) -> list[str]:
 
 
 def with_mounted_secrets(settings: GatewaySettings) -> GatewaySettings:
-    """The settings with the files at which a pod has its Secrets, in place of a laptop's. Raises ConfigError."""
+    """Return the settings with the paths of the pod's mounted Secrets instead of a laptop's files. Raises ConfigError."""
     if not (tls := settings.tls):
         return settings
     if not tls.secret or (tls.require_client_cert and not tls.client_ca_secret):

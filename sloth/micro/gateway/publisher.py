@@ -36,7 +36,7 @@ _EMPTY = b'{"resources":[]}'
 
 
 def prepare_folder(place: Place) -> None:
-    """Write what Envoy needs to start. What an earlier pilot published stays."""
+    """Write the files that Envoy needs to start. Files that an earlier pilot process published are kept."""
     place.folder.mkdir(parents=True, exist_ok=True)
     replace_file(place.folder / BOOTSTRAP, msgspec.json.encode(listeners.bootstrap(place)))
     for name in (common.CLUSTERS, common.LISTENERS):
@@ -52,7 +52,7 @@ def replace_file(path: Path, content: bytes) -> None:
 
 
 class Publisher:
-    """Steers the Envoy of one folder. For one task at a time."""
+    """Publishes configuration to the Envoy that watches one directory. Only one task may use it at a time."""
 
     def __init__(self, place: Place, admin: aiohttp.ClientSession) -> None:
         self.cache = ResponseCache()
@@ -66,7 +66,7 @@ class Publisher:
         self.is_ready = (place.folder / common.LISTENERS).read_bytes() != _EMPTY
 
     async def publish(self, table: Table, settings: GatewaySettings, endpoints: Endpoints) -> None:
-        """Clusters first, then routes. Returns when Envoy has loaded all, or is not running. Raises ConfigError."""
+        """Write the clusters, then the routes. Return once Envoy has loaded them, or is not running. Raises ConfigError."""
         self._update_services(table, settings, endpoints)
         await self._write_clusters(settings)
         if self._published != (table, settings):
@@ -76,7 +76,7 @@ class Publisher:
             await self._write_clusters(settings)
 
     async def ask(self, path: str, method: str = "GET") -> str | None:
-        """An answer of Envoy's admin interface; None if Envoy is not running."""
+        """Send a request to Envoy's admin interface and return the response, or None if Envoy is not running."""
         try:
             async with self._admin.request(method, f"http://envoy{path}") as response:
                 return await response.text()
@@ -145,14 +145,14 @@ class Publisher:
         return True
 
     async def _count_rejections(self) -> int:
-        """Of all files so far. It takes Envoy long where there are many services."""
+        """Count Envoy's rejected updates of all files so far. The query is slow if there are many services."""
         stats = await self.ask("/stats?usedonly&type=Counters&filter=update_(rejected|failure)$") or ""
         return sum(map(int, re.findall(r"^(?!cluster\.).*: (\d+)$", stats, re.MULTILINE)))  # a cluster's are of DNS
 
 
 @asynccontextmanager
 async def open_publisher(place: Place) -> AsyncIterator[Publisher]:
-    """Prepare the folder, and serve the response cache meanwhile."""
+    """Prepare the directory and yield a Publisher, serving the response cache during the block."""
     prepare_folder(place)
     connector, timeout = aiohttp.UnixConnector(place.admin_socket), aiohttp.ClientTimeout(_LOAD_SECONDS)
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as admin:
@@ -167,7 +167,7 @@ def _create_routes(table: Table, settings: GatewaySettings) -> Message:
 
 
 def _trusted_cas() -> bytes:
-    """Envoy may run in another container, so it gets a copy."""
+    """Read the system's CA bundle. Envoy gets a copy, because it may run in another container."""
     for name in (ssl.get_default_verify_paths().cafile, *_CA_BUNDLES):
         if name and Path(name).is_file():
             return Path(name).read_bytes()

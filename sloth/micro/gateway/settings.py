@@ -1,4 +1,4 @@
-"""What the gateway's owner decides: the table `[tool.sloth.micro.gateway]`, and the JSON in the gateway's ConfigMap."""
+"""Defines the gateway's settings: the table `[tool.sloth.micro.gateway]`, and the JSON in the gateway's ConfigMap."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class _Table(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True
 
 
 class Jwt(_Table, frozen=True):
-    """Whose tokens are accepted. `jwks` is the address of the issuer's public keys, or their JSON."""
+    """The issuer whose tokens are accepted. `jwks` is the URL of the issuer's public keys, or the keys as JSON."""
 
     issuer: str
     audience: str
@@ -73,12 +73,12 @@ class Jwt(_Table, frozen=True):
 
     @property
     def is_for_development(self) -> bool:
-        """Whether it accepts the tokens of `sloth micro run`."""
+        """Whether these settings accept the development tokens of `sloth micro run`."""
         return self.issuer == DEV_ISSUER or f'"{DEV_ISSUER}"' in self.jwks
 
 
 class Tls(_Table, frozen=True):
-    """In a cluster: Secrets with `tls.crt` and `tls.key`, and with `ca.crt`. For `sloth micro run`: files."""
+    """The TLS settings. A cluster uses Secrets with `tls.crt` and `tls.key`, and with `ca.crt`; `sloth micro run` uses files."""
 
     secret: str = ""
     client_ca_secret: str = ""
@@ -93,7 +93,7 @@ class Tls(_Table, frozen=True):
 
 
 class Cors(_Table, frozen=True):
-    """Which pages of other origins may call."""
+    """The CORS settings, which allow pages of other origins to call the API."""
 
     origins: Annotated[tuple[str, ...], Meta(min_length=1)]
     headers: tuple[str, ...] = ("authorization", "content-type")
@@ -110,7 +110,7 @@ class Cors(_Table, frozen=True):
 
 
 class Middleware(_Table, frozen=True):
-    """One link of a route's chain. Fields of JSON answers are removed or renamed at every depth."""
+    """One middleware in a route's chain. Fields of JSON responses are removed or renamed at every depth."""
 
     request_headers: dict[str, str] = {}
     remove_request_headers: tuple[str, ...] = ()
@@ -134,7 +134,7 @@ class Middleware(_Table, frozen=True):
 
     @property
     def needs_body(self) -> bool:
-        """Whether it works on bodies, which a WebSocket does not have."""
+        """Whether the middleware works on bodies, which a WebSocket does not have."""
         return bool(self.remove_fields or self.rename_fields or self.max_body)
 
 
@@ -151,7 +151,7 @@ class Breaker(_Table, frozen=True):
 
 
 class GatewaySettings(_Table, frozen=True):
-    """docs/reference/gateway.md explains each field."""
+    """All settings of the gateway. docs/reference/gateway.md explains each field."""
 
     jwt: Jwt | None = None
     tls: Tls | None = None
@@ -200,7 +200,7 @@ class GatewaySettings(_Table, frozen=True):
 
     @property
     def sites(self) -> list[tuple[str, ...]]:
-        """The groups of host names that have their own routes. The empty one stands for all other names."""
+        """The groups of host names that have their own routes. The empty group stands for all other names."""
         return [(), *self.hosts.values()]
 
     @property
@@ -210,11 +210,11 @@ class GatewaySettings(_Table, frozen=True):
 
     @property
     def largest_body(self) -> int:
-        """The bytes up to which a route's own limit counts."""
+        """The largest body limit, in bytes, that a route can set for itself."""
         return max(parse_size(self.max_upload), parse_size(self.max_body))
 
     def format_error(self, fault: Fault) -> str:
-        """The body of an error that the gateway answers itself."""
+        """Return the body of an error response that the gateway sends itself."""
         if not self.error_body:
             return fault.encode().decode()
         return Template(self.error_body).substitute(status=fault.status, code=fault.code, detail=json.dumps(fault.detail)[1:-1])
@@ -225,7 +225,7 @@ class GatewaySettings(_Table, frozen=True):
 
 
 def read_settings(table: Mapping[str, Any], where: str = "[tool.sloth.micro.gateway]") -> GatewaySettings:
-    """Checked settings. Those that would accept development tokens are refused. Raises ConfigError."""
+    """Parse and validate the gateway's settings. Settings that accept development tokens are refused. Raises ConfigError."""
     try:
         settings = msgspec.convert(table, GatewaySettings)
         if settings.jwt and settings.jwt.is_for_development:

@@ -1,4 +1,4 @@
-"""Claims and endpoints, read from Kubernetes objects. Whoever may edit a Service wrote them, so nothing is trusted."""
+"""Reads route claims and endpoints from Kubernetes objects. Anyone who may edit a Service can write them, so none is trusted."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ Versions: TypeAlias = Mapping[str, Mapping[str, Declaration]]
 def review_services(
     services: Iterable[Object], settings: GatewaySettings, namespace: str, documents: Documents, versions: Versions | None = None
 ) -> Table:
-    """What the gateway of `namespace` serves and refuses."""
+    """Decide which routes of these Services the gateway of `namespace` serves, and which it refuses."""
     claimants = []
     for service in (each for each in services if is_claiming(each, namespace)):
         about = service["metadata"]
@@ -57,7 +57,7 @@ def is_claiming(service: Object, namespace: str) -> bool:
 
 
 def document_path(service: Object) -> str:
-    """Where a Service has its OpenAPI document; nothing if the annotation is not a path."""
+    """Return the path of a Service's OpenAPI document, or "" if the annotation is not a valid path."""
     path = _annotations(service).get(OPENAPI_ANNOTATION, OPENAPI_PATH)
     return path if re.fullmatch(r"/[!-~]{0,500}", path) else ""
 
@@ -67,7 +67,7 @@ def _annotations(service: Object) -> dict[str, str]:
 
 
 def read_claimant(service: Object, documents: Documents) -> Claimant:
-    """Return what the annotations of a Service ask for."""
+    """Read the routes and the issuer that a Service claims in its annotations."""
     metadata, notes = service["metadata"], _annotations(service)
     claimant = Claimant(name=metadata["name"], namespace=metadata["namespace"], created=metadata.get("creationTimestamp") or "")
     try:
@@ -94,7 +94,7 @@ def read_claimant(service: Object, documents: Documents) -> Claimant:
 
 
 class _Entry(msgspec.Struct):
-    """Enough of a route to keep requests away from it, should the rest be wrong."""
+    """The fields of a route that suffice to block requests to it, in case its other fields are invalid."""
 
     method: str
     path: str
@@ -115,7 +115,7 @@ def _read_annotation(service: str, text: str, source: str) -> tuple[list[Route],
 
 
 def split_slices(slices: Iterable[Object]) -> dict[str, list[Object]]:
-    """Return, by the name of each pod, the slices with only its endpoint."""
+    """Map each pod's name to copies of the EndpointSlices that contain only that pod's endpoint."""
     found: dict[str, list[Object]] = {}
     for each in slices:
         for endpoint in each.get("endpoints") or ():
@@ -124,7 +124,10 @@ def split_slices(slices: Iterable[Object]) -> dict[str, list[Object]]:
 
 
 def find_endpoints(service: Object, slices: Iterable[Object]) -> list[tuple[str, int]]:
-    """The ready pods behind the port `http`, or else the first. Without any, those that still serve while they terminate."""
+    """Return the addresses of the ready pods at the port `http`, or else at the first port.
+
+    If no pod is ready, return the terminating pods that still serve.
+    """
     spec = service.get("spec") or {}
     names = [port.get("name") or "" for port in spec.get("ports") or ()]
     name = "http" if "http" in names else next(iter(names), "")

@@ -20,7 +20,7 @@ _MAX_KEYS = 8
 
 
 def create_key(key_id: str = "") -> str:
-    """A new private key. Its id is its thumbprint, unless one is given."""
+    """Create a private key. The key's id is `key_id`, or else the key's thumbprint."""
     key = ECKey.generate_key("P-256", {"alg": _ALGORITHM, "use": "sig"})
     return json.dumps({**key.as_dict(private=True), "kid": key_id or key.thumbprint()})
 
@@ -36,7 +36,7 @@ def project_issuer(project: str, namespace: str, key: str) -> Jwt:
 
 
 def read_own_issuer(text: str) -> Jwt:
-    """Read the issuer that a Service names for itself. Raises ValueError.
+    """Parse the issuer that a Service declares for itself. Raises ValueError.
 
     Its keys are written anew, because one that Envoy rejects would stop the updates of everybody's routes.
     An address in place of keys is refused: it would let a tenant send the gateway anywhere.
@@ -69,7 +69,7 @@ def sign_token(
     seconds: float,
     more: Mapping[str, Any] | None = None,
 ) -> str:
-    """A token that expires after so many seconds. `more` are further claims."""
+    """Sign a token that expires after `seconds`. `more` holds additional claims."""
     private, now = ECKey.import_key(json.loads(key)), int(time.time())
     claims = {"iss": issuer, "aud": audience, "sub": subject, "roles": list(roles), "iat": now, "exp": now + round(seconds)}
     return jwt.encode({"alg": _ALGORITHM, "kid": private.kid}, {**(more or {}), **claims}, private)

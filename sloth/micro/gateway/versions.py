@@ -41,20 +41,20 @@ def annotate_service(declaration: Declaration) -> dict[str, str]:
 
 
 def read_declaration(item: Object) -> Declaration:
-    """Return that of a Service, pod or pod template."""
+    """Return the annotations that declare the routes of a Service, pod or pod template."""
     notes = item["metadata"].get("annotations") or {}
     return {name: notes[name] for name in _DECLARING if notes.get(name)}
 
 
 def follows_pods(service: Object) -> bool:
-    """Tell whether sloth wrote this Service for its pods. Another one that selects them keeps its own routes."""
+    """Return whether sloth created this Service for its pods. Any other Service that selects the pods keeps its own routes."""
     selector = (service.get("spec") or {}).get("selector") or {}
     is_deployed = routes.PROJECT_LABEL in selector and selector.get("app.kubernetes.io/name") == service["metadata"]["name"]
     return is_deployed and routes.ROUTES_ANNOTATION in read_declaration(service)
 
 
 def group_pods(service: Object, pods: Iterable[Object]) -> dict[str, Version]:
-    """Return the versions of these pods by name. The one that started last comes first."""
+    """Group the pods into versions, by version name. The version that started last comes first."""
     found: dict[str, Version] = {}
     for pod in sorted(pods, key=lambda each: (each["metadata"].get("creationTimestamp") or "", each["metadata"]["name"])):
         declaration = _choose_declaration(service, pod)

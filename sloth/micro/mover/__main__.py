@@ -1,4 +1,4 @@
-"""`python -m sloth.micro.mover carry JSON` runs the mover. `await HOST PORT` holds a new pod back until that is ready."""
+"""The event mover's entry point. `carry JSON` runs the mover; `await HOST PORT` delays a new pod until the mover is ready."""
 
 from __future__ import annotations
 

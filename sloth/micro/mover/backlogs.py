@@ -16,14 +16,14 @@ _HANDLED = "sloth_events_handled_total{"
 
 
 def read_page(host: str, port: int, path: str) -> str:
-    """Raises OSError, HTTPException."""
+    """Return the body of an HTTP GET request that bypasses any proxy. Raises OSError or HTTPException."""
     place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{place}{path}", timeout=10) as response:
         return str(response.read().decode())
 
 
 def count_backlogs(server: str, monitor_port: int, metrics_port: int) -> dict[str, int]:
-    """Return, by a pod's address, the events in its memory. Raises OSError, HTTPException."""
+    """Return the number of events in each pod's memory, by the pod's address. Raises OSError or HTTPException."""
     sent = Counter[str]()
     for client in json.loads(read_page(server, monitor_port, "/connz?limit=100000"))["connections"]:
         if client.get("name") == CLIENT_NAME:
@@ -36,7 +36,11 @@ def count_backlogs(server: str, monitor_port: int, metrics_port: int) -> dict[st
 
 
 def _count_held(address: str, port: int, sent: int) -> int:
-    """Prefer the pod's own count, which older versions lack: `sent` leaves out what other replicas have handed over."""
+    """Count the events in a pod's memory.
+
+    The pod's own metric, which older versions lack, is preferred because `sent` omits the events that other replicas have handed
+    over.
+    """
     lines = read_page(address, port, METRICS_PATH).splitlines()
     for line in lines:
         if line.startswith(f"{IN_MEMORY_METRIC} "):
@@ -45,7 +49,10 @@ def _count_held(address: str, port: int, sent: int) -> int:
 
 
 class Backlogs:
-    """Follows the counts. They are too low for an older pod that connected twice, so they must also have stopped falling."""
+    """Tracks each pod's count of unhandled events.
+
+    The count is too low for an older pod that connected twice, so a pod is idle only once its count has also stopped falling.
+    """
 
     def __init__(self, quiet_seconds: float) -> None:
         self._quiet_seconds = quiet_seconds

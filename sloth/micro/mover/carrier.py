@@ -27,7 +27,7 @@ log = logging.getLogger("sloth.micro")
 
 
 class Move(Struct, frozen=True, kw_only=True):
-    """The mover's argument."""
+    """The mover's configuration, which is passed as JSON on the command line."""
 
     old_host: str
     old_port: int
@@ -41,7 +41,7 @@ class Move(Struct, frozen=True, kw_only=True):
 
 
 class Carrier:
-    """One replica of the mover."""
+    """One replica of the mover, which forwards events from the old NATS server to JetStream."""
 
     def __init__(self, move: Move) -> None:
         self._move = move
@@ -52,7 +52,7 @@ class Carrier:
         self._is_refused = False
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Return after `stop`, when all events that were taken are stored."""
+        """Forward events until `stop` is set, and return once all received events are stored."""
         server = await asyncio.start_server(self._answer, self._move.host, self._move.port)
         async with server, background(self._store_all()), background(self._watch_pods()):
             while not stop.is_set():

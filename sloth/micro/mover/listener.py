@@ -1,4 +1,4 @@
-"""Takes the events of the old server away from the old pods.
+"""Subscribes to the old NATS server, so that events go to the mover instead of the old pods.
 
 NATS gives an event to a random member of each queue group, so the mover joins each group a thousand times. It speaks the
 protocol itself: the library has a task for each subscription, and can discard what arrives while it unsubscribes.
@@ -22,14 +22,14 @@ _SILENCE_SECONDS = 300  # the server pings every two minutes
 
 
 class Handler(NamedTuple):
-    """A method under `@on`. Its group is `SERVICE.METHOD`."""
+    """An event handler: a method decorated with `@on`. Its queue group is `SERVICE.METHOD`."""
 
     group: str
     topic: str
 
 
 class Listener:
-    """Gives `take` each event, with the handler whose group it was sent to."""
+    """A NATS subscriber that calls `take` with each event and the handler whose queue group received the event."""
 
     def __init__(self, handlers: Sequence[Handler], take: Callable[[Handler, Message], None]) -> None:
         self._members = [each for each in handlers for _ in range(_MEMBERS)]
@@ -37,7 +37,7 @@ class Listener:
         self.subscribed = asyncio.Event()
 
     async def listen(self, host: str, port: int, stop: asyncio.Event) -> None:
-        """Return after `stop`, when the server will send nothing more. Raises OSError, EOFError."""
+        """Receive events until `stop` is set and the server will send nothing more. Raises OSError or EOFError."""
         reader, writer = await asyncio.open_connection(host, port)
         with closing(writer):
             lines = [f'CONNECT {{"verbose":false,"headers":true,"name":"{CLIENT_NAME}"}}']

@@ -1,4 +1,4 @@
-"""What every registry offers."""
+"""Defines the interface of a service registry, and the endpoints that a registry lists."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ class Endpoint(Struct, frozen=True):
 
     @property
     def tls_name(self) -> str | None:
-        """`server_name`, as HTTP libraries take it."""
+        """The `server_name` to pass to an HTTP library, or None if it is empty or the URL is not HTTPS."""
         return self.server_name if self.server_name and self.url.startswith("https:") else None
 
 
 class Registry(Protocol):
-    """Knows where the replicas of services are."""
+    """A service registry, which knows the addresses of each service's replicas."""
 
     def watch(self, name: str) -> AsyncGenerator[list[Endpoint], None]:
-        """All endpoints of a service, at once and after every change. If it raises or ends, it is started again."""
+        """Yield all endpoints of a service, at once and after every change. A watch that raises or ends is restarted."""
         ...
 
     def register(self, name: str, endpoint: Endpoint) -> AbstractAsyncContextManager[None]:
-        """List an endpoint until the block ends. Does nothing where others keep the list, as Kubernetes does."""
+        """Register an endpoint until the block ends. Does nothing if the platform keeps the list, as Kubernetes does."""
         return nullcontext()

@@ -1,4 +1,4 @@
-"""Consul's agent API: `consul://127.0.0.1:8500`, or `consul+https://`.
+"""Service discovery through Consul's agent API: `consul://127.0.0.1:8500`, or `consul+https://`.
 
 Sources: Consul's "Agent HTTP API" (services, checks), "Health HTTP API" and "Blocking Queries".
 """
@@ -39,7 +39,10 @@ class _Options(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ConsulRegistry(Registry):
-    """A replica reports to a TTL check. That works behind mTLS too, and shows it when Consul has forgotten the replica."""
+    """A registry in Consul, where each replica sends heartbeats to a TTL check.
+
+    A TTL check works behind mTLS too, and reveals when Consul has forgotten the replica.
+    """
 
     def __init__(self, url: str) -> None:
         parts = urlsplit(url)
@@ -76,7 +79,7 @@ class ConsulRegistry(Registry):
                 yield endpoints
 
     def _expect_registrations(self) -> None:
-        """Consul may come back empty. Until the replicas had time to register again, that says nothing about them."""
+        """Ignore empty results for one TTL, because Consul may restart empty and replicas need time to register again."""
         self._trust_empty_from = time.monotonic() + self._ttl
 
     @asynccontextmanager
@@ -104,7 +107,7 @@ class ConsulRegistry(Registry):
                 await self._put("/v1/agent/service/register", service)
 
     async def _put(self, path: str, body: object = None) -> bool:
-        """A service goes on without Consul, so a failure is only logged."""
+        """Send a PUT request and return whether it succeeded. A failure is only logged: services run without Consul."""
         try:
             await self._request("PUT", path, body)
         except _FAILURES as error:

@@ -20,7 +20,7 @@ _SHORTEST, _LONGEST = 1, 5  # seconds between two lookups; between these, the re
 
 
 class DnsOptions(Struct, frozen=True, forbid_unknown_fields=True):
-    """The query of the URL."""
+    """The options in the query string of a `dns:` registry URL."""
 
     port: str = "http"  # its name
     scheme: Literal["http", "https"] = "http"
@@ -37,7 +37,7 @@ def _split_nameserver(text: str) -> tuple[str, int]:
 
 
 class DnsRegistry(Registry):
-    """Uses the records of the lowest priority, all with the same weight."""
+    """A registry that reads DNS SRV records. It uses the records with the lowest priority value, and weights them equally."""
 
     def __init__(self, domain: str, options: DnsOptions) -> None:
         self._domain, self._options = domain, options
@@ -54,7 +54,7 @@ class DnsRegistry(Registry):
             await asyncio.sleep(seconds)
 
     async def resolve(self, name: str) -> tuple[list[Endpoint], float]:
-        """The endpoints, and the seconds until they should be looked up again."""
+        """Return a service's endpoints, and the seconds until they should be looked up again."""
         host = f"{name}.{self._domain}".rstrip(".")
         records, ttl = await self._query(f"_{self._options.port}._tcp.{host}", "SRV")
         records = [each for each in records if each.target != dns.name.root]  # "." says that there is no such service

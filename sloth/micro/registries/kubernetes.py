@@ -32,7 +32,7 @@ _STARTING_SECONDS = 30  # an API server that starts refuses everybody until it h
 
 
 class Options(DnsOptions, frozen=True, forbid_unknown_fields=True):
-    """The query of the URL. The selectors apply to Services."""
+    """The options in the query string of a `kubernetes:` registry URL. The selectors apply to Services."""
 
     labels: str = ""
     fields: str = ""
@@ -42,7 +42,10 @@ class Options(DnsOptions, frozen=True, forbid_unknown_fields=True):
 
 
 class KubernetesRegistry(Registry):
-    """Of several namespaces, the first that has the Service counts. The name `users.billing` says its namespace itself."""
+    """A registry that watches Kubernetes Services. Of several namespaces, the first that has the Service is used.
+
+    A name such as `users.billing` includes its namespace.
+    """
 
     def __init__(self, url: str) -> None:
         self._options = parse_options(url, Options)
@@ -108,7 +111,7 @@ class KubernetesRegistry(Registry):
 
 
 def _connect(context: str) -> AsyncClient | None:
-    """None in a pod that has no token."""
+    """Create a Kubernetes API client, or return None in a pod that has no service account token."""
     policy = Policy(longest=3)
     if os.environ.get("KUBECONFIG") or context or not os.environ.get("KUBERNETES_SERVICE_HOST"):
         return AsyncClient.from_kubeconfig(context=context, policy=policy)
@@ -116,7 +119,10 @@ def _connect(context: str) -> AsyncClient | None:
 
 
 def _own_namespace() -> str:
-    """Without a token there is no file that names it, but the kubelet writes it first into the search path of DNS."""
+    """Return the pod's namespace from the DNS search path, where the kubelet writes it first.
+
+    Without a token, no file names the namespace.
+    """
     return next((str(domain).partition(".")[0] for domain in Resolver().search), "default")
 
 
@@ -128,7 +134,7 @@ async def _signal_changes(informer: AsyncInformer, changed: asyncio.Event) -> No
 
 
 def list_endpoints(service: Object, slices: Sequence[Object], options: Options) -> list[Endpoint]:
-    """The ready pods; without any, those that still serve while they terminate, as kube-proxy does."""
+    """Return the endpoints of a Service's ready pods, or else of the terminating pods that still serve, as kube-proxy does."""
     about, spec = service["metadata"], service["spec"]
     metadata = about.get("annotations", {}) | about.get("labels", {})
     host = spec.get("externalName") or f"{about['name']}.{about['namespace']}.svc.{options.domain}".rstrip(".")
@@ -154,6 +160,6 @@ def _list_pods(slices: Sequence[Object], options: Options) -> Iterator[tuple[str
 
 
 def _find_port(owner: Object, options: Options) -> int | None:
-    """The port of that name, or the only one."""
+    """Return the TCP port named `options.port` of a Service or EndpointSlice, or its only TCP port, or None."""
     ports = [each for each in owner.get("ports") or () if each.get("protocol", "TCP") == "TCP"]
     return next((each.get("port") for each in ports if each.get("name") == options.port or len(ports) == 1), None)

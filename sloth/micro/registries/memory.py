@@ -12,7 +12,7 @@ from sloth.micro.urls import check_http_url
 
 
 class MemoryRegistry(Registry):
-    """The services of one event loop."""
+    """An in-memory registry of the services that run on one event loop."""
 
     def __init__(self) -> None:
         self.endpoints: dict[str, list[Endpoint]] = {}
@@ -41,7 +41,7 @@ class MemoryRegistry(Registry):
 
 
 class StaticRegistry(Registry):
-    """`static:users=http://10.0.0.7:8000,users=http://10.0.0.8:8000,orders=…`."""
+    """A registry with a fixed list: `static:users=http://10.0.0.7:8000,users=http://10.0.0.8:8000,orders=…`."""
 
     def __init__(self, url: str) -> None:
         self._endpoints: defaultdict[str, list[Endpoint]] = defaultdict(list)

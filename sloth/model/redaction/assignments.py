@@ -1,4 +1,4 @@
-"""Finds values that stand beside a secret's name: in files of settings, command lines, headers and logs.
+"""Finds the values that are assigned to secret-looking names in configuration files, command lines, headers and logs.
 
 A search goes on after the value that it has found, and looks back only a fixed distance. That keeps its time linear.
 """
@@ -57,7 +57,7 @@ _REACH = 200  # characters
 
 
 def find_assigned(text: str, *, certain: bool) -> Iterator[Span]:
-    """Yield the values that a name gives away."""
+    """Yield the span of each value whose name marks it as a secret."""
     # `data` belongs to a Secret if it is indented as that `kind` is.
     depths = {_measure_indent(_read_before(found)) for found in _SECRET_OBJECT.finditer(text)}
     done = nested_done = 0
@@ -90,7 +90,7 @@ def mentions_secret_object(text: str) -> bool:
 
 
 class _Mention:
-    """One place where a text has a secret's name."""
+    """One occurrence of a secret-looking name in a text."""
 
     def __init__(self, found: re.Match[str]) -> None:
         self.text = found.string
@@ -102,7 +102,7 @@ class _Mention:
         self.sign = _SIGN.match(self.text, self.end)
 
     def find_value(self, *, certain: bool) -> Span | None:
-        """Return the secret that follows the name, if one does."""
+        """Return the span of the secret that follows the name, or None."""
         field = _VALUE_FIELD.match(self.text, self.end)
         if not self.is_secret:
             if self.text.startswith('=~"', self.end):  # a matcher of PromQL
@@ -114,7 +114,7 @@ class _Mention:
         return None if certain else self._read_without_sign(field)
 
     def follow_words(self, at: int) -> int:
-        """Return where a password ends that may have blanks, in a line such as `user=ana password=two words`."""
+        """Return the end of a password that may contain spaces, in a line such as `user=ana password=two words`."""
         is_field = self.sign is not None and self.sign[0] == "=" and not self.name.startswith("-")
         if not is_field or not is_password_name(self.name) or self.before.endswith(("?", "&")):
             return at
@@ -167,7 +167,7 @@ class _Mention:
         return self._read_value(at, self._choose_extent(sign[0]))
 
     def _choose_extent(self, sign: str) -> re.Pattern[str] | None:
-        """Say how far a value without quotes reaches here; None for one word."""
+        """Return the pattern that determines where an unquoted value ends here, or None if the value is one word."""
         if self.name.startswith("-") and not self.before.endswith("- "):
             return None
         if self.starts_line:
@@ -180,7 +180,7 @@ class _Mention:
         return _PHRASE_END if may_have_blanks and is_password_name(self.name) else None
 
     def _read_value(self, at: int, extent: re.Pattern[str] | None) -> Span | None:
-        """Read what is in quotes or in a block; else one word, the line, or all up to where `extent` matches."""
+        """Return the span of the value at `at`: a quoted string, a block, one word, the line, or up to `extent`."""
         text = self.text
         if head := _BLOCK_HEAD.match(text, at):
             lines = list(self._list_indented(head.end())) if head[1] else []
@@ -207,7 +207,7 @@ class _Mention:
         return end
 
     def _is_sentence(self, sign: re.Match[str]) -> bool:
-        """Whether the colon is that of a message, an image or a port: `cannot get token: timed out`."""
+        """Return whether the colon belongs to a message, image or port, as in `cannot get token: timed out`."""
         word = self._peek(sign.end())
         if sign[0] == ":":
             is_named = self.before.endswith(("/", ":")) or not ends_as_secret(self.name)
@@ -228,7 +228,7 @@ class _Mention:
         return goes_on and not self.starts_line and not is_password_name(self.name) and self.name.islower()
 
     def _is_argument(self, gap: re.Match[str]) -> bool:
-        """Whether the next word is the value, although no sign says so: `--token x`, `requirepass x`."""
+        """Return whether the next word is the value although there is no `=` or `:`: `--token x`, `requirepass x`."""
         word = self._peek(gap.end())
         if not word or word[0] in "-→(|<>" or is_prose(word) or self.name.endswith("."):
             return False
@@ -269,7 +269,7 @@ class _Mention:
 
 
 def _read_before(found: re.Match[str]) -> str:
-    """Return what the line has before the match, as far as the reach goes."""
+    """Return the part of the line before the match, limited to 200 characters."""
     return found.string[max(0, found.start() - _REACH) : found.start()].rpartition("\n")[2]
 
 

@@ -1,4 +1,4 @@
-"""Finds and hides secrets in specs, values of charts and objects. Nothing marks them there, so places and forms decide."""
+"""Finds and hides secrets in specs, chart values and objects. Nothing marks them there, so position and format decide."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class _Search:
     certain: bool = False
 
     def walk(self, value: Any, path: Path = (), *, secret: bool = False) -> _Found:
-        """Yield the path, the text and the secret part of each value. `secret`: its place says that it is one."""
+        """Yield the path, text and secret span of each value with a secret. `secret` means that its position makes it one."""
         if isinstance(value, Mapping):
             for name, inner in value.items():
                 if name not in _PUBLIC_MAPS:
@@ -72,7 +72,7 @@ class _Search:
 
 
 def _walk_command(program: object, words: Sequence[object], path: Path) -> _Found:
-    """Judge each argument as part of its command line: `-a` means a password only to some programs."""
+    """Yield the secrets in a command's arguments, judged with the program: `-a` means a password only to some programs."""
     for index, word in enumerate(words):
         previous = words[index - 1] if index else ""
         if not isinstance(word, str) or not isinstance(previous, str) or "-" not in (word[:1], previous[:1]):
@@ -91,7 +91,7 @@ def _walk_command(program: object, words: Sequence[object], path: Path) -> _Foun
 
 
 def find_secrets(document: Any, *, certain: bool = False) -> Iterator[tuple[Path, str]]:
-    """Yield the path of each value with a secret, and the secret. `certain`: only what justifies refusing the document."""
+    """Yield the path and text of each secret in `document`. With `certain`, only secrets that justify refusing the document."""
     return ((path, text[start:end]) for path, text, (start, end) in _Search(certain).walk(document))
 
 
@@ -127,7 +127,7 @@ def redact_field(path: str, text: str) -> str:
 
 
 def list_hidden(path: str, text: str) -> list[str]:
-    """List the parts that `redact_field` hides for their name or form."""
+    """List the parts of `text` that `redact_field` hides because of their name or format."""
     name = _name_field(path)
     if text.startswith(("{", "[")):
         with suppress(ValueError, RecursionError):

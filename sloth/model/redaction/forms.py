@@ -1,4 +1,4 @@
-"""Secrets that have a form of their own, and values that are plainly none.
+"""Recognizes secrets by their format, such as tokens and private keys, and recognizes values that are clearly not secret.
 
 Texts come from strangers. So each repetition here is bounded, or starts only at the beginning of a word.
 """
@@ -80,7 +80,7 @@ _PROSE = re.compile(
 
 
 def find_forms(text: str, *, certain: bool) -> Iterator[Span]:
-    """Yield the secrets that need no name beside them."""
+    """Yield the spans of the secrets that are recognizable by their format, without a name beside them."""
     yield from find_private_keys(text)
     yield from (found.span() for found in _TOKEN.finditer(text))
     if "@" in text:
@@ -99,7 +99,7 @@ def find_forms(text: str, *, certain: bool) -> Iterator[Span]:
 
 
 def find_private_keys(text: str) -> Iterator[Span]:
-    """Yield the keys that have a body: code that only names a key's first line has none."""
+    """Yield the spans of private keys that have a body, which excludes code that only mentions a key's first line."""
     for start, end in _find_key_blocks(text):
         edge = _KEY_EDGE.match(text, start)
         if edge and _KEY_BODY.match(text, edge.end()):
@@ -126,46 +126,46 @@ def _find_key_blocks(text: str) -> Iterator[Span]:
 
 
 def name_credential(text: str) -> str:
-    """Return `private key` or `token` if the text has one beyond doubt, else nothing."""
+    """Return `private key` or `token` if the text certainly contains one, or else an empty string."""
     if _PEM_HEADER.search(text):
         return "private key"
     return "token" if _TOKEN.search(text) else ""
 
 
 def list_web_logins(text: str) -> list[str]:
-    """List the password of each web address with a login, or else its user, which may be a token."""
+    """List the password of each URL that has a login, or else its user name, which may be a token."""
     return _WEB_LOGIN.findall(text)
 
 
 def looks_random(text: str) -> bool:
-    """Whether it is one long word that is not made of short or readable parts, as names, paths and versions are."""
+    """Return whether `text` is one long word that, unlike names, paths and versions, has no short or readable parts."""
     if len(text) < 12 or len(text.split()) != 1 or "://" in text:
         return False
     return not _READABLE.fullmatch(text.strip("(){}")) and any(character.isalpha() for character in text)
 
 
 def may_be_token(text: str, min_length: int) -> bool:
-    """Whether it is one word of letters and digits, for places where any value is suspect."""
+    """Return whether `text` is one word of letters and digits. This test is for fields in which any value is suspect."""
     return len(text) >= min_length and bool(re.fullmatch(r"(?=.*[0-9])(?=.*[A-Za-z])[-A-Za-z0-9_+=]+", text))
 
 
 def is_placeholder(text: str) -> bool:
-    """Whether it is empty or a switch, or only says where the value comes from."""
+    """Return whether `text` is empty, a boolean, or only a reference to where the value comes from."""
     return bool(_PLACEHOLDER.fullmatch(text))
 
 
 def is_ordinary_word(text: str) -> bool:
-    """Whether masking it everywhere would make texts unreadable, as with `postgres`."""
+    """Return whether `text` is a plain word, such as `postgres`, that would make texts unreadable if masked everywhere."""
     return bool(_ORDINARY_WORD.fullmatch(text))
 
 
 def is_prose(word: str) -> bool:
-    """Whether the word goes on with a sentence about a secret."""
+    """Return whether `word` continues a sentence about a secret, rather than being the secret."""
     return bool(_PROSE.fullmatch(word.rstrip(".,:;]")))
 
 
 def decode_base64(text: str) -> str | None:
-    """Return the text that this is the Base64 of, if any."""
+    """Decode Base64 to text, or return None if `text` is not the Base64 of a text."""
     try:
         return binascii.a2b_base64(text + "=" * (-len(text) % 4), strict_mode=True).decode()
     except ValueError:

@@ -1,4 +1,4 @@
-"""Recognizes what sloth prints in place of a value, so that it is never written back as one."""
+"""Recognizes the placeholders that sloth prints instead of secrets, so that they are never written back as values."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ def contains_mask(value: object, old: object = None) -> bool:
 
 
 def find_masks(value: object, old: object = None) -> list[str]:
-    """List the fields with a new placeholder, such as `data.password`. A text by itself has the path ``."""
+    """List the paths of the fields with a new placeholder, such as `data.password`. A plain text has the empty path."""
     return [path.removeprefix(".") for path in _walk(value, old, "")]
 
 
 def may_have_mask(value: object) -> bool:
-    """Whether `find_masks` could find one for some old value, so that this is worth reading."""
+    """Return whether `find_masks` could find a placeholder for some old value, so that the old value is worth reading."""
     if isinstance(value, Mapping):
         return any(map(may_have_mask, value.values()))
     if isinstance(value, (list, tuple)):
@@ -134,7 +134,7 @@ def _stands_for_value(found: re.Match[str]) -> bool:
 
 
 def _covers_old_text(line: str, removed: set[str]) -> bool:
-    """Whether the line is an old one with `***` in place of some of its text."""
+    """Return whether `line` is one of the `removed` lines with `***` in place of some of its text."""
     first, *middle, last = line.split(MASK)
     for other in removed:
         if other.startswith(first) and other.endswith(last):

@@ -1,4 +1,4 @@
-"""What the name of a field, variable, flag or header says about its value."""
+"""Decides from the name of a field, variable, flag or header whether its value is a secret."""
 
 from __future__ import annotations
 
@@ -60,13 +60,13 @@ def is_secret_field(path: Iterable[str | int]) -> bool:
 
 @lru_cache(maxsize=4096)  # asked for every word of a log
 def suggests_secret(name: str) -> bool:
-    """Whether at least a random-looking value is a secret under this name, such as `STRIPE_KEY`."""
+    """Return whether a random-looking value under this name, such as `STRIPE_KEY`, would be a secret."""
     words = _snake_case(name)
     return is_secret_name(name) or bool(_SUGGESTIVE.search(words) and not _LOOKALIKE.search(words))
 
 
 def is_password_name(name: str) -> bool:
-    """Whether a person may have chosen the value, so that it can be ordinary words."""
+    """Return whether the name is that of a password, which a person may have chosen and which can be ordinary words."""
     return bool(_PASSWORD.search(_snake_case(name)))
 
 
@@ -76,7 +76,7 @@ def ends_as_secret(name: str) -> bool:
 
 
 def is_pointer_name(name: str) -> bool:
-    """Whether the field says where or what a secret is."""
+    """Return whether a field of this name only locates or describes a secret, as `existingSecret` does."""
     return bool(_POINTER.search(_snake_case(name)))
 
 

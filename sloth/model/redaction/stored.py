@@ -28,7 +28,10 @@ _COMMON_WORDS = ("production", "staging", "development", "testing", "default", "
 
 
 class SecretValues:
-    """The values of some Secrets. They stay in this object, so a server masks nobody's text by another's Secrets."""
+    """Masks the values of some Secrets.
+
+    The values stay in this object, so a server never masks one user's text by another's Secrets.
+    """
 
     def __init__(self) -> None:
         self._added: set[tuple[str, str]] = set()
@@ -37,7 +40,7 @@ class SecretValues:
         self._by_tail: dict[str, set[str]] = {}
 
     def add(self, data: Mapping[str, str]) -> None:
-        """Learn the `data` of one Secret."""
+        """Add the values in the `data` of one Secret to the values that are masked."""
         for key, encoded in data.items() - self._added:
             self._added.add((key, encoded))
             values = {encoded or "", *_list_values(key, decode_base64(encoded or "") or "")}
@@ -49,7 +52,7 @@ class SecretValues:
                 self._lengths.setdefault(form[:_HEAD], set()).add(len(form))
 
     def redact(self, text: str) -> str:
-        """Hide these values, and all that `redact` hides."""
+        """Mask this object's Secret values in `text`, and everything that the general redaction masks."""
         own = [*self._find_whole(text), *self._find_cut(text), *self._find_rest(text)]
         return mask_spans(text, [*find_known(text), *find_in_text(text), *own])
 
@@ -77,7 +80,7 @@ class SecretValues:
 
 
 def _list_values(key: str, text: str) -> Iterator[str]:
-    """Yield a key's value, and the values within it if it is a file, a list or an address."""
+    """Yield the value of a Secret's key, and the values inside it if it is a file, a list or a URL."""
     text = text.strip()
     if _is_setting(key, text):
         return
@@ -95,7 +98,7 @@ def _list_values(key: str, text: str) -> Iterator[str]:
 
 
 def _list_entries(text: str) -> Iterator[tuple[str, str]]:
-    """Yield names and values as any of the usual formats would have them."""
+    """Yield the names and values in `text`, parsed as JSON or as any of the usual configuration formats."""
     with suppress(ValueError, RecursionError):
         yield from _list_leaves("", json.loads(text))
         return
@@ -124,7 +127,7 @@ def _list_leaves(name: str, value: object) -> Iterator[tuple[str, str]]:
 
 
 def _is_setting(name: str, value: str) -> bool:
-    """Whether masking it would only make texts unreadable, as with `env: production`."""
+    """Return whether a value is a harmless setting, such as `env: production`, whose masking would only make texts unreadable."""
     if value in _COMMON_WORDS:
         return not suggests_secret(name)
     return is_public_name(name) and bool(_PUBLIC_VALUE.fullmatch(value)) and not looks_random(value)
@@ -146,7 +149,7 @@ def _find_all(text: str, form: str) -> Iterator[Span]:
 
 
 def _find_halves(text: str, form: str, start: int, end: int) -> Iterator[Span]:
-    """The beginning of a value that ends at a cut, and the end of one that begins there."""
+    """Yield the spans of a value's beginning just before the ellipsis at `start`, and of a value's end just after it."""
     for _, length in _find_all(form, text[start - _EDGE : start]) if start >= _EDGE else ():
         if text.endswith(form[:length], 0, start):
             yield start - length, start

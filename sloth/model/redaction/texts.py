@@ -1,4 +1,4 @@
-"""Finds and hides secrets in a text, also below its escapes and Base64."""
+"""Finds and hides secrets in a text, including secrets that are escaped or encoded in Base64."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MAX_CACHED = 500  # characters
 
 
 def redact(text: str) -> str:
-    """Replace the secrets that sloth knows, and what looks like another one, with `***`. Call it before a text is cut."""
+    """Replace known secrets, and anything that looks like a secret, with `***`. Call it before a text is truncated."""
     # All are found in the original: a known secret that is masked first may be part of the name that gives another away.
     return mask_spans(text, [*find_known(text), *find_in_text(text)])
 
@@ -35,7 +35,7 @@ def is_secret_value(text: str) -> bool:
 
 
 def find_in_text(text: str, *, certain: bool = False) -> tuple[Span, ...]:
-    """Return start and end of all that looks like a secret. `certain`: only what justifies refusing the text."""
+    """Return the start and end of everything that looks like a secret. With `certain`, only what justifies refusing the text."""
     search = _search_cached if len(text) <= _MAX_CACHED else _search
     return search(text, certain, 0 if certain else _MAX_DEPTH)
 
@@ -68,7 +68,7 @@ def _search_encoded(text: str, depth: int) -> Iterator[Span]:
 
 
 def _search_unescaped(text: str, offset: int, escapes: re.Pattern[str], depth: int) -> Iterator[Span]:
-    """Search the text without its escapes, and yield the places in the original, which begins at `offset`."""
+    """Search the unescaped text for secrets, and yield their spans in the original text, which begins at `offset`."""
     positions: list[int] = []  # of each unescaped character
     removed = [0]  # characters, after so many escapes
 

@@ -1,4 +1,4 @@
-"""Converts a host's set-up to entries: each has a test that only reads, and the steps that make it true."""
+"""Converts the user's host set-up to entries. Each entry has a read-only check, and the steps that make the check pass."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _MAX_TITLE = 60  # characters of a command
 
 @dataclass(frozen=True, kw_only=True)
 class Entry:
-    """One thing that the spec wants on a host."""
+    """One item that the spec wants on a host, such as a file, package or command, with its check and its steps."""
 
     title: str
     notes: Sequence[Note]
@@ -112,7 +112,10 @@ def _is_written(file: HostFile, digest: str) -> str:
 
 
 def _list_kernel_entries(setup: HostSetup, read: ReadReference, *, is_container: bool) -> list[Entry]:
-    """Each file for the next boot follows its settings, so that it never has one that the kernel refused."""
+    """List the entries for kernel modules and sysctls.
+
+    Each boot-time file is written after its settings are applied, so that it never contains a setting that the kernel refused.
+    """
     modules = [name.replace("-", "_") for name in setup.modules]
     for name, prefixes in _SYSCTLS_OF_MODULE.items():
         is_needed = any(key.startswith(prefixes) and key not in OWN_SYSCTL for key in setup.sysctl)
@@ -147,7 +150,7 @@ def _load_module(name: str, *, is_container: bool) -> Entry:
 
 
 def _leave_to_owner(step: Do, command: str) -> Do:
-    """Refuse a change that would reach beyond a container, and outlast it."""
+    """Replace `step` with a refusal, for a kernel change that would reach beyond a container and outlast the container."""
     refusal = "echo 'this node is a container, and shares the kernel of the machine that runs Docker' >&2; exit 1"
     return replace(step, run=refusal, hint=f"on the machine that runs Docker: sudo {command}")
 
@@ -159,7 +162,7 @@ def _set_timezone(zone: str) -> Entry:
 
 
 def _add_key(line: str, user: str) -> Entry:
-    """A key that the host has already keeps its options, and gets no note."""
+    """Return the entry that authorizes an SSH key. A key that the host already has keeps its options, and gets no undo note."""
     blob = re.findall(r" (AAAA[A-Za-z0-9+/=]{32,})", line)[0]
     name = line.partition(blob)[2].strip() or f"...{blob[-12:]}"
     note = make_note("key", name, f"{user} {line}")

@@ -1,4 +1,4 @@
-"""The notes of the host set-up in a host's inventory, and the steps that undo its entries.
+"""Keeps notes on a host about each applied entry of the host set-up, and builds the steps that undo these entries.
 
 Machines that sloth created have them too, because an entry can leave the spec. `files/host-setup.sh` describes the format.
 """
@@ -36,7 +36,7 @@ UNDO_ALL = Do(title="undo the host set-up", unless=f"[ ! -e {ENTRIES} ]", run=f"
 
 @dataclass(frozen=True)
 class Note:
-    """The line of one entry in a host's notes."""
+    """The line in a host's undo log that records one applied entry of the host set-up."""
 
     id: str
     kind: str
@@ -56,7 +56,7 @@ class Note:
         return _UNDO_TITLES[self.kind].format(self.name)
 
     def call(self, verb: str, *arguments: str) -> str:
-        """Return the shell text that runs a verb of the host's script for this entry."""
+        """Return the shell command that runs the subcommand `verb` of the host's set-up script for this entry."""
         return join(["sh", SCRIPT, verb, self.id, *arguments])
 
     def undo(self, wanted_packages: Iterable[str]) -> Do:
@@ -66,7 +66,7 @@ class Note:
 
 
 def make_note(kind: str, name: str, identity: str = "") -> Note:
-    """Return the note of an entry, which is known by its `identity`, or else by its name."""
+    """Return the note of an entry. Its id is derived from `identity`, or else from `name`."""
     return Note(hash_text(f"{kind} {identity or name}")[:16], kind, name)
 
 
@@ -75,14 +75,14 @@ def hash_text(text: str) -> str:
 
 
 def parse_notes(text: str) -> list[Note]:
-    """Read the answer to `ASK_NOTES`, in the order of undoing."""
+    """Parse the output of `ASK_NOTES` into notes, in the order in which they are undone."""
     lines = [line.split(" ") for line in reversed(text.split("\n")) if " " in line]
     notes = [Note(words[0], words[1], " ".join(words[2:])) for words in lines]
     return [note for kind in _UNDO_TITLES for note in notes if note.kind == kind]
 
 
 def install_script() -> list[Step]:
-    """Return the steps that must precede those of any entry."""
+    """Return the steps that install the host's set-up script. They must precede the steps of any entry."""
     values = {"UNDO_ORDER": " ".join(_UNDO_TITLES), "OWN_PACKAGES": " ".join(OWN_PACKAGES)}
     script = HOSTING.text("host-setup.sh", FOLDER=SETUP_FOLDER, LIST=LIST, BOOT=READ_BOOT, **values)
     return [

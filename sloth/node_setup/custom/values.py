@@ -1,4 +1,4 @@
-"""Keeps what the set-up of autoscaled pools refers to in the record: the autoscaler has neither the files nor the variables."""
+"""Stores the values that autoscaled pools' host set-up refers to in the record: the autoscaler lacks the files and variables."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.node_setup.custom.notes import hash_text
 
 
 def collect_values(spec: ClusterSpec, record: Record) -> dict[str, Secret]:
-    """Read the values for `Record.host_values`. One that cannot be read here stays as recorded."""
+    """Read the referenced values for `Record.host_values`. A value that cannot be read here keeps its recorded value."""
     setups = [spec.host_setup(pool.name) for pool in spec.pools if pool.autoscale]
     values = {}
     for reference in (reference for setup in setups for reference in setup.list_references()):
@@ -29,7 +29,7 @@ def collect_values(spec: ClusterSpec, record: Record) -> dict[str, Secret]:
 
 
 def read_recorded(record: Record, reference: Reference) -> Secret:
-    """Return the recorded value, or else read it. Raises CredentialsError."""
+    """Return the recorded value of `reference`, or else read the value from its source. Raises CredentialsError."""
     return record.host_values.get(_identify(reference)) or reference.value
 
 

@@ -51,7 +51,7 @@ def ask_node(name: str, kubectl: str) -> Ask:
 
 
 def ask_alive(name: str, cluster: Cluster, kubectl: str) -> list[Step]:
-    """Steps whose results `alive` reads."""
+    """Return the steps that check the node's Ready condition and whether its kubelet responds."""
     steps: list[Step] = [ask_node(name, kubectl)]
     for address in addresses_of(name, cluster):
         # Kubernetes calls a dead node Ready for 40 s; any answer, a refusal too, shows that its kubelet lives.
@@ -61,7 +61,7 @@ def ask_alive(name: str, cluster: Cluster, kubectl: str) -> list[Step]:
 
 
 def alive(results: Sequence[Result], *, ready: bool = True) -> bool | None:
-    """Whether the kubelet answers and, with `ready`, the node is Ready. None if the node is not found."""
+    """Return whether the kubelet responds and, with `ready`, the node is Ready. Return None if the node is not found."""
     node, *kubelet = results
     if not node.out.strip():
         return None

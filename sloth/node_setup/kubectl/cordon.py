@@ -14,7 +14,10 @@ _PATIENT = Retry(attempts=6, delay=5.0, reason="the API server may be restarting
 
 
 def release(name: str, kubectl: str, why: str = "reboot") -> Do:
-    """Undo `sloth.kube.workloads.draining.hold`. Nodes without the note `why` stay cordoned."""
+    """Return the step that uncordons a node cordoned by `sloth.kube.workloads.draining.hold`.
+
+    A node without the note `why` stays cordoned.
+    """
     # Looked at once more right before: a question that failed must not end in an uncordoned node.
     ask = f"held=$({kubectl} get node {name} -o jsonpath='{{.metadata.annotations.{HELD_PATH}}}')"
     return Do(
@@ -44,12 +47,15 @@ def _uncordon(names: Sequence[str], kubectl: str) -> str:
 
 
 def get_nodes(names: Sequence[str]) -> str:
-    """Return kubectl's words for at least these nodes. It sends a request for each name, after the tenth only five a second."""
+    """Return kubectl arguments that get at least these nodes.
+
+    Above ten names all nodes are listed, because kubectl sends one request per name, and after the tenth only five a second.
+    """
     return f"get nodes {' '.join(names)}" if len(names) <= 10 else "get nodes"
 
 
 def _read_cordons(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
-    """Node -> reason of the cordon, `somebody` if it is not by sloth, "" if not cordoned."""
+    """Return each node's cordon reason: sloth's note, `somebody` if sloth did not cordon it, or "" if it is not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
     what = f"{get_nodes(names)} --no-headers -o custom-columns='{columns}'"
     answer = cast(Result, (yield Ask(title=f"check who cordoned {name_some(names)}", run=f"{kubectl} {what}", retry=_PATIENT)))

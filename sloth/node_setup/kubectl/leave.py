@@ -45,7 +45,9 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
 
 
 def _delete_node(name: str, kubectl: str) -> list[Step]:
-    """K3s and RKE2 hold a node by a finalizer until its etcd member is out (k3s-io/k3s pkg/etcd/member_controller.go).
+    """Return the steps that delete the Node object and poll until it is gone.
+
+    K3s and RKE2 hold a node by a finalizer until its etcd member is removed (k3s-io/k3s pkg/etcd/member_controller.go).
 
     That ends the node's API server. If kubectl's own wait watches there, it misses the deletion and hangs for minutes, while
     workers that use this server turn NotReady. So the wait polls.

@@ -1,4 +1,4 @@
-"""Steps that install and remove the rounds' SSH server, sloth itself, its secrets, its timer and the autoscaler's service."""
+"""Steps that install and remove maintenance on nodes: its SSH server, sloth itself, secrets, timer and autoscaler service."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def install_python() -> Do:
 
 
 def service_steps(node: Node, cluster: Cluster, release: str, python: int) -> list[Step]:
-    """Return the steps that make a node run this release, for rounds and for the autoscaler as the spec says."""
+    """Return the steps that make a node run this release of sloth, for maintenance runs and the autoscaler as the spec says."""
     scales, has_rounds = scales_on_nodes(cluster.spec), cluster.spec.has_rounds
     # A running round still imports from its own release. The cache may hold an engine that is no longer wanted.
     is_running = f'[ "$(systemctl show --value -p MainPID {_SERVICE})" != 0 ]'
@@ -106,7 +106,7 @@ def _list_autoscaler_steps(node: Node, cluster: Cluster, release: str, python: i
 
 
 def _list_timer_files(node: Node, cluster: Cluster, release: str, python: int) -> list[Step]:
-    """The nodes' turns are spread evenly."""
+    """Return the steps that write the maintenance script, service and timer. The nodes' start times are spread evenly."""
     servers = sorted(lease.name for lease in cluster.record.leases if lease.role == "control-plane")
     gap = ROUND_SECONDS // len(servers)
     minute, second = divmod(servers.index(node.name) * gap, 60)
@@ -129,17 +129,17 @@ def _list_timer_files(node: Node, cluster: Cluster, release: str, python: int) -
 
 
 def ask_release(release: str) -> Ask:
-    """Return a question that succeeds if the node has this release."""
+    """Return a step that succeeds if this release of sloth is installed on the node."""
     return Ask(title="check whether sloth is installed", run=f"test -e {locate_release(release)}", check=False)
 
 
 def locate_release(release: str) -> str:
-    """Return a file that an installed release has."""
+    """Return the path of a file that exists if this release of sloth is installed on a node."""
     return f"{_RELEASES}/{release}/sloth/__init__.py"
 
 
 def unpack_release(release: str, python: int, archives: Sequence[Upload]) -> Do:
-    """Return the step that installs sloth beside the one in use. It appears only if it starts."""
+    """Return the step that installs a release of sloth beside the one in use. It is moved into place only if it can start."""
     new, program, paths = f"{_RELEASES}/new", _locate_python(python), [archive.path for archive in archives]
     commands = [
         f"rm -rf {new} {_RELEASES}/{release}",

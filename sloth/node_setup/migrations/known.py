@@ -1,4 +1,4 @@
-"""Lists the migrations for which every inspection looks, in the order in which `up` runs them."""
+"""Lists the migrations that every inspection checks for, in the order in which `up` runs them."""
 
 from sloth.node_setup.migrations.early_filter import EARLY_FILTER
 from sloth.node_setup.migrations.outdated_dns import OUTDATED_DNS

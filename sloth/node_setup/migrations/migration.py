@@ -19,7 +19,10 @@ class Restart:
 
 @dataclass(frozen=True, kw_only=True)
 class NodeMigration:
-    """A leftover, and its removal. The node shows the leftover until the last step, so an interrupted migration is repeated."""
+    """Detects and removes an earlier release's leftover on a node.
+
+    The leftover stays detectable until the last step, so an interrupted migration is repeated.
+    """
 
     fact: str
     condition: str  # a shell command that succeeds if the node has the leftover

@@ -20,7 +20,7 @@ _PROBE_RELAY = Do(
 
 
 def _restart_coredns(kubectl: str) -> Do:
-    """Start the rollout, for which the phase `ClusterServices` waits."""
+    """Return the step that starts CoreDNS's rollout, for which the phase `ClusterServices` waits."""
     rollout = f"{kubectl} rollout restart deployment -n kube-system -l k8s-app=kube-dns"
     return Do(title="restart CoreDNS", run=rollout, hint="sloth up")
 

@@ -1,4 +1,4 @@
-"""The work of `sloth addons outdated|upgrade|history|rollback`."""
+"""Implements `sloth addons outdated|upgrade|history|rollback`."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def upgrade_addon(options: Options, name: str, *, to: str, back: bool, yes: bool
 
 
 def _after_failure(options: Options, name: str, installed: str, error: SlothError, *, back: bool) -> None:
-    """Go back if the user has asked for it. The new version may have migrated data, so that is no default."""
+    """Roll back if `back` is set, or else suggest a rollback. This is not the default: the new version may have migrated data."""
     if back:
         run_later_step(options, lambda: roll_back(options, name, yes=True))
         error.detail = f"{error.detail}\n{name} is back at {installed}".strip()
@@ -119,14 +119,14 @@ def _refuse_other_version(addon_spec: AddonSpec, version: str) -> None:
 
 
 def _at(loaded: Loaded, name: str, version: str) -> Loaded:
-    """The spec with that version of the addon."""
+    """Return the spec with the addon set to `version`."""
     addon_spec = _find_addon_spec(loaded, name)
     others = [each for each in loaded.spec.addons if each.name != name]
     return replace(loaded, spec=replace(loaded.spec, addons=(*others, replace(addon_spec, version=version))))
 
 
 def _find_addon_spec(loaded: Loaded, name: str) -> AddonSpec:
-    """The addon as the file has it, which does not name those that are on by default."""
+    """Return the addon's entry in the spec, or a default entry: the spec omits addons that are enabled by default."""
     return next((addon_spec for addon_spec in loaded.spec.addons if addon_spec.name == name), AddonSpec(name=name))
 
 
@@ -153,7 +153,7 @@ def roll_back(
     keeps_image: bool = False,
     secrets: bool = False,
 ) -> Outcome:
-    """Go back to that revision of an addon, or to the previous one. Raises SlothError.
+    """Roll an addon back to revision `to`, or to the previous revision. Raises SlothError.
 
     `keeps_image`: an application keeps that revision's image, as it does anyway if its image is from `sloth app`.
     `secrets`: its secret variables return to the values of that revision.

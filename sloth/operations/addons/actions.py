@@ -1,4 +1,4 @@
-"""The work of `sloth addons list|show|plan|add|apply|remove`."""
+"""Implements `sloth addons list|show|plan|add|apply|remove`."""
 
 from __future__ import annotations
 
@@ -224,7 +224,7 @@ def apply_loaded(
     edit: Edit | None = None,
     is_deploy: bool = False,
 ) -> Outcome:
-    """Apply these addons of that spec. A deploy needs only the API, unless the addons that serve its site change."""
+    """Apply the addons `names` of a loaded spec. A deploy needs only the API, unless the addons that serve its site change."""
     needed = with_needed_names(names, loaded.spec)
     only_api = is_deploy and are_applied(options, loaded, set(needed) - set(names))
     names = names if only_api else needed

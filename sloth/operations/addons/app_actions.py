@@ -1,4 +1,4 @@
-"""The work of `sloth app deploy` and `rollback`, and the choice of the application that a command means."""
+"""Implements `sloth app deploy` and `sloth app rollback`, and selects the application that a command refers to."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ from sloth.ssh.shared_logins import sharing_logins
 
 
 def find_cluster(options: Options) -> tuple[Loaded, Record | None]:
-    """Like `cluster_of`, but also fetches the state from hosts that sloth.lock does not name. Raises SlothError."""
+    """Return the cluster's spec and state, also fetching the state from hosts that sloth.lock does not name.
+
+    Raises SlothError.
+    """
     loaded, record = cluster_of(options)
     if options.cluster or (record and record.founded) or not list_applications(loaded.spec):
         return loaded, record
@@ -31,7 +34,7 @@ def find_cluster(options: Options) -> tuple[Loaded, Record | None]:
 
 
 def choose_application(entries: Sequence[Application], name: str, verb: str) -> Application:
-    """Return the entry of that name, or without a name the only one. Raises UsageError."""
+    """Return the application called `name`, or the only application if `name` is empty. Raises UsageError."""
     fitting = [entry for entry in entries if name in ("", entry.name)]
     if len(fitting) == 1:
         return fitting[0]
@@ -46,7 +49,7 @@ def choose_application(entries: Sequence[Application], name: str, verb: str) -> 
 
 @sharing_logins()
 def deploy_app(options: Options, name: str, image: str, *, yes: bool, lose_volumes: bool) -> Outcome:
-    """Deploy an entry with this image, or with the newest build of its present one. Raises SlothError."""
+    """Deploy an application with `image`, or with the newest build of its current image. Raises SlothError."""
     name, image = split_name_and_image(name, image)
     written, record = find_cluster(options)
     name = choose_application(list_applications(written.spec), name, "deploy").name

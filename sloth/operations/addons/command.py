@@ -36,7 +36,7 @@ Kinds = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Register the subcommands of `sloth addons`."""
 
     @verb(group, "list")
     def list_(options: Options) -> Outcome:

@@ -29,7 +29,7 @@ Revision = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Register the subcommands `outdated`, `upgrade`, `history` and `rollback`."""
 
     @verb(group, "outdated")
     def outdated(options: Options) -> Outcome:

@@ -1,4 +1,4 @@
-"""The arguments and the result of `sloth app deploy`, which are the same with the state and with a credential."""
+"""Parses the arguments and builds the result of `sloth app deploy`, whether it runs with the state or with a credential."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ from sloth.phases.unpin_images import UnpinImages
 
 
 def compare(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:
-    """Compare addons with the cluster; each plan goes to `report`. Changes nothing."""
+    """Return the phases that compare addons with the cluster and pass each plan to `report`. They change nothing."""
     # The pod network's MTU depends on the links of all nodes.
     return [
         *(tools.reach or [*connect_phases(tools), Inspect(tools.distribution, lenient=True)]),
@@ -34,18 +34,18 @@ def compare(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], 
 
 
 def apply(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
-    """Bring the images to all nodes, then install. `asking` comes before the first change."""
+    """Return the phases that bring the images to all nodes and install the addons. `asking` runs before the first change."""
     addons = Addons(tools.seal, tools.fetcher, names, insist=True)
     return [*_prepared(tools, *asking), addons, DomainOwners(), UnpinImages(tools.distribution)]
 
 
 def deploy(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
-    """Like `apply`, for applications: no node is changed."""
+    """Return the phases that deploy applications. They change no node."""
     return [*api_phases(tools, checked=True), *asking, Addons(tools.seal, tools.fetcher, names, insist=True), DomainOwners()]
 
 
 def _prepared(tools: Tools, *asking: Phase) -> list[Phase]:
-    """The nodes that answer, with all images."""
+    """Return the phases that connect to the reachable nodes and bring all images to those nodes."""
     if tools.reach:
         return [*tools.reach, *asking]
     return [
@@ -59,20 +59,20 @@ def _prepared(tools: Tools, *asking: Phase) -> list[Phase]:
 
 
 def list_history(tools: Tools, name: str, report: Callable[[list[dict[str, Any]]], None]) -> list[Phase]:
-    """List an addon's revisions. Changes nothing."""
+    """Return the phases that list an addon's revisions. They change nothing."""
     return [*api_phases(tools, checked=True), ListRevisions(name, report)]
 
 
 def find_previous(
     tools: Tools, spec: AddonSpec, number: int, report: Callable[[Mapping[str, Any]], None], *, secrets: bool = False
 ) -> list[Phase]:
-    """Find the state that a rollback leads to. Changes nothing."""
+    """Return the phases that find the target revision of a rollback. They change nothing."""
     assert tools.seal  # noqa: S101  every run has one
     return [*api_phases(tools, checked=True), FindPrevious(spec, number, report, tools.seal, secrets)]
 
 
 def rollback(tools: Tools, spec: AddonSpec, target: Target, *, secrets: bool = False) -> list[Phase]:
-    """Bring the images of an earlier state to all nodes, then install it."""
+    """Return the phases that bring the images of an earlier revision to all nodes and install that revision."""
     assert tools.seal  # noqa: S101  every run has one
     if spec.use:
         return [*api_phases(tools, checked=True), RollBack(spec, target, tools.seal, secrets), DomainOwners()]
@@ -82,10 +82,10 @@ def rollback(tools: Tools, spec: AddonSpec, target: Target, *, secrets: bool = F
 def describe_removal(
     tools: Tools, name: str, kinds: Collection[str], report: Callable[[RemovalPreview], None], *, hooks: bool
 ) -> list[Phase]:
-    """Find the hooks that a removal runs, what it destroys and what it keeps. Changes nothing."""
+    """Return the phases that find which hooks a removal runs and what it destroys and keeps. They change nothing."""
     return [*api_phases(tools, checked=True), DescribeRemoval(name, kinds, hooks, report)]
 
 
 def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
-    """Delete an addon's objects, and these custom kinds with all of theirs."""
+    """Return the phases that delete an addon's objects, and the custom `kinds` with all their objects."""
     return [*api_phases(tools, checked=True), RemoveAddon(tools, name, kinds, hooks), DomainOwners()]

@@ -99,7 +99,10 @@ def deploy_only_image(
 
 
 class _Deploy:
-    """Compares, lists the losses and switches under the application's lock, so that another deploy never looks like an edit."""
+    """A deploy that compares, lists the losses and switches the image.
+
+    All steps hold the application's lock, so that another deploy never looks like an edit.
+    """
 
     def __init__(self, context: RunContext, app: Application, image: str, *, yes: bool, lose_volumes: bool) -> None:
         self._context, self._app, self._image = context, app, image
@@ -110,14 +113,14 @@ class _Deploy:
         self.plan: AddonPlan | None = None  # what the checkout changes besides the image, if that is known
 
     def compare_first(self, *, is_edited: bool) -> None:
-        """Deploy only if the checkout changes nothing else. `is_edited`: the state already shows such a change."""
+        """Make `run` deploy only if the checkout changes just the image. `is_edited`: the state already shows other changes."""
         cluster, fetcher = self._context.cluster(), self._context.fetcher
         entries = [each for each in chosen(cluster.spec, cluster.version) if each.name == self._app.name]
         self._wanted = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), fetcher) for each in entries]
         self._is_edited = is_edited
 
     def run(self) -> Switched | None:
-        """Return None if the whole entry must be applied. That run also explains errors, and opens firewalls."""
+        """Switch the image, or return None if the whole entry must be applied, which also explains errors and opens firewalls."""
         context, app = self._context, self._app
         try:
             reach = context.attempt if self._wanted else context.run

@@ -18,7 +18,7 @@ from sloth.phases.server import api_order
 
 @dataclass(frozen=True)
 class CompareAddons:
-    """Plans for these addons of the spec, or for all. Changes nothing."""
+    """A phase that reports a plan for each addon in `names`, or for all addons of the spec. Changes nothing."""
 
     names: Collection[str]
     report: Callable[[AddonPlan], None]

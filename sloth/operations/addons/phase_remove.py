@@ -17,7 +17,7 @@ from sloth.phases.tools import Tools
 
 @dataclass(frozen=True)
 class DescribeRemoval:
-    """What the question needs goes to `report`."""
+    """A phase that passes a preview of an addon's removal to `report`, for the confirmation prompt."""
 
     name: str
     kinds: Collection[str]
@@ -32,7 +32,10 @@ class DescribeRemoval:
 
 @dataclass(frozen=True)
 class RemoveAddon:
-    """Also completes a removal that was interrupted. Applications that the addon has called stop accepting its namespace."""
+    """A phase that removes an addon, or completes an interrupted removal.
+
+    Applications that the addon called stop accepting traffic from the addon's namespace.
+    """
 
     tools: Tools
     name: str

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ListRevisions:
-    """The rows of an addon's history go to `report`."""
+    """A phase that passes the rows of an addon's history to `report`."""
 
     name: str
     report: Callable[[list[dict[str, Any]]], None]
@@ -67,7 +67,7 @@ def _add_unstored(app: Application, rows: list[dict[str, Any]], client: Client, 
 
 @dataclass(frozen=True)
 class FindPrevious:
-    """The `target` of a rollback, with its `losses`, goes to `report`."""
+    """A phase that passes the `target` revision of a rollback and its `losses` to `report`."""
 
     spec: AddonSpec
     number: int  # 0 for the previous revision
@@ -97,7 +97,7 @@ class FindPrevious:
 
 @dataclass(frozen=True)
 class RollBack:
-    """Apply an earlier state, then note its version."""
+    """A phase that applies an earlier revision, then saves its version in the state."""
 
     spec: AddonSpec
     target: Target
@@ -127,7 +127,7 @@ class RollBack:
         return stored.read_target(self.spec, self.target, restores_secrets=self.restores_secrets)
 
     def _note(self, record: Record) -> Record:
-        """An application whose image is not the file's keeps the earlier one."""
+        """Return the state with the target's version, and with the target's image if the image is not the spec file's."""
         name, written = self.spec.name, self.spec.written_image
         image = DeployedImage(image=self.target.image, written=written) if written and self.target.image else None
         return replace(record.with_deploy(name, image), addons={**record.addons, name: self.target.version})

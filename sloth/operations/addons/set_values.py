@@ -16,7 +16,7 @@ _TYPED = re.compile(r"true|false|null|-?(0|[1-9]\d{0,17})(\.\d{0,9}[1-9])?")
 
 
 def parse_settings(settings: Sequence[str], schema: Mapping[str, Any]) -> Values:
-    """Return the values by their paths. `schema`: that of the addon's values. Raises UsageError, ConfigError."""
+    """Parse `--set` arguments into values by path, using the `schema` of the addon's values. Raises UsageError, ConfigError."""
     values = {}
     for setting in settings:
         key, equals, text = setting.partition("=")
@@ -33,7 +33,7 @@ def parse_settings(settings: Sequence[str], schema: Mapping[str, Any]) -> Values
 
 
 def split_key(key: str) -> tuple[str, ...]:
-    """Return the path that a key names. A backslash keeps a dot within one step."""
+    """Split a dotted key into a path. A backslash escapes a dot."""
     return tuple(step.replace("\\.", ".") for step in _DOT.split(key))
 
 

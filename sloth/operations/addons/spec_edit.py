@@ -52,7 +52,7 @@ def plan_addition(options: Options, names: Sequence[str], settings: Sequence[str
 
 
 def _with_long_forms(values: Values, entry: AddonSpec | None) -> Values:
-    """Turn a worker that is only its command into a map, before a value below it is set."""
+    """Expand a worker that is written as a bare command into a map, so that a value below the worker can be set."""
     workers = entry.values.get("workers", {}) if entry and entry.use else {}
     short = [path[1] for path in values if len(path) > 2 and path[0] == "workers" and path[1] in workers]
     long: Values = {("workers", name): {"command": workers[name]} for name in short if not isinstance(workers[name], Mapping)}
@@ -60,7 +60,7 @@ def _with_long_forms(values: Values, entry: AddonSpec | None) -> Values:
 
 
 def _refuse_capability(word: str) -> None:
-    """Name the addons for a word such as `ingress`."""
+    """Raise UsageError if `word` is a capability such as `ingress`, and name the addons that provide the capability."""
     if offers := [addon.name for addon in catalogue() if word in addon.provides]:
         detail = f"{word} comes with {' or '.join(offers)}"
         hint = f"sloth addons add {offers[0]}" if len(offers) == 1 else "sloth addons list"
@@ -68,7 +68,7 @@ def _refuse_capability(word: str) -> None:
 
 
 def plan_removal(options: Options, loaded: Loaded, record: Record | None, name: str) -> Edit | None:
-    """Return the edit that takes an addon out; None if it needs none, or that is left to a person. Raises SlothError."""
+    """Return the edit that removes an addon from the spec; None if none is needed or the user must edit. Raises SlothError."""
     if not is_wanted(with_defaults(loaded.spec, record), name) or name in (CNI, loaded.spec.network.cni):
         return None
     if options.cluster:
@@ -92,7 +92,7 @@ def describe_edit(edit: Edit) -> list[str]:
 
 
 def write_only(options: Options, edit: Edit, kind: str, data: dict[str, Any], *, ending: str) -> Outcome:
-    """Write an edit that has nothing to change in a cluster. Raises ConfigError."""
+    """Write a spec edit that needs no change in a cluster. Raises ConfigError."""
     end_dry_run(options, *describe_edit(edit))
     write_back(edit.texts, edit.before)
     data = {"cluster": edit.loaded.spec.name, **data, "spec": list(edit.notes)}
@@ -101,7 +101,10 @@ def write_only(options: Options, edit: Edit, kind: str, data: dict[str, Any], *,
 
 @contextmanager
 def editing_spec(context: RunContext, edit: Edit | None) -> Iterator[Callable[[], None]]:
-    """Yield the function that writes the edit, after consent. A failure undoes it, unless an addon has come or gone by then."""
+    """Yield a function that writes the edit, to be called after consent.
+
+    A failure undoes the edit, unless an addon has been installed or removed by then.
+    """
     installed = dict(context.record.addons)
     is_written = False
 

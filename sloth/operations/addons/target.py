@@ -1,4 +1,4 @@
-"""The cluster that a verb works on, with the addons of its spec."""
+"""Loads the cluster that a subcommand works on, with the addons of its spec."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 
 
 def known(options: Options) -> tuple[Loaded | None, Record | None]:
-    """Spec and record of the cluster; None without a spec file."""
+    """Return the cluster's spec and state, or (None, None) without a spec file."""
     from sloth.runtime.spec_search import names_cluster
 
     return cluster_of(options) if names_cluster(options) else (None, None)
 
 
 def cluster_of(options: Options, edited: Loaded | None = None) -> tuple[Loaded, Record | None]:
-    """The cluster's spec with default addons, and its record. Raises SlothError."""
+    """Return the cluster's spec, including the default addons, and the cluster's state. Raises SlothError."""
     from sloth.runtime.artifacts import with_addons
     from sloth.runtime.missing_record import fetch_if_missing
     from sloth.runtime.spec import known_spec, state_of
@@ -38,12 +38,12 @@ def cluster_of(options: Options, edited: Loaded | None = None) -> tuple[Loaded, 
 
 
 def with_consent(cluster: Cluster, options: Options, *, yes: bool, lose_volumes: bool) -> Cluster:
-    """Return the cluster with what the user allows its addons to destroy."""
+    """Return the cluster with the user's consent to the losses that addon changes cause."""
     return replace(cluster, lose_volumes=lose_volumes, confirm=make_confirm(options.user, yes=yes))
 
 
 def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | None = None) -> Loaded:
-    """The spec that the nodes have, with the addons of the spec file. Raises UsageError, ConfigError.
+    """Return the spec that the nodes have, but with the addons of the spec file. Raises UsageError, ConfigError.
 
     So nothing else that changed in the file is applied with them.
     """
@@ -69,13 +69,13 @@ def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | No
 
 
 def with_entry(loaded: Loaded, entry: AddonSpec) -> Loaded:
-    """Return the spec with this entry in place of its namesake. What is recorded of the spec stays as it is written."""
+    """Return the spec with `entry` replacing the addon of the same name. The document that the state saves is unchanged."""
     addons = tuple(entry if other.name == entry.name else other for other in loaded.spec.addons)
     return replace(loaded, spec=replace(loaded.spec, addons=addons))
 
 
 def list_changes(cluster: Cluster) -> list[str]:
-    """Return a line for each object that a rehearsal of addons would change, and for each loss that needs no consent."""
+    """Return a line for each object that a dry run of addons reports as changing, and for each loss that needs no consent."""
     lines = []
     for plan in cluster.addon_plans.values():
         lines += [f"{plan.name}: {change.action} {change.title}" for change in plan.changes]

@@ -1,4 +1,4 @@
-"""The work of `sloth audit show --api`."""
+"""Implements `sloth audit show --api`."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def _report(options: Options, cluster: str, logs: list[NodeLog], wanted: Wanted)
 
 
 def _describe_gaps(unread: list[NodeLog], total: int) -> SlothError | None:
-    """Raises ConnectError if no node gave anything."""
+    """Return an error that names the unreadable logs, if any. Raises ConnectError if no node's log could be read."""
     if not unread:
         return None
     detail = "\n".join(f"{log.name}: {log.problem}" for log in unread)

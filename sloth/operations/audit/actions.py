@@ -1,4 +1,4 @@
-"""The work of `sloth audit`."""
+"""Implements `sloth audit`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The audit logs of API servers: the question for a node, and its answer as events (kubernetes.io, "Auditing")."""
+"""Queries the API server's audit log on a node, and parses the output into events (kubernetes.io, "Auditing")."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _ESCAPED_BY_GO = re.compile("[<>&\u2028\u2029]")
 
 @dataclass
 class NodeLog:
-    """What a node answered. `more`: older events pass the filters, too. `problem`: why events may be missing."""
+    """The audit events of one node. `more`: older events also pass the filters. `problem`: why events may be missing."""
 
     name: str
     events: list[Event] = field(default_factory=list)
@@ -34,7 +34,7 @@ class NodeLog:
 
 
 def ask_log(path: str, wanted: Wanted) -> Ask:
-    """The question that filters the log and its rotated files on a node."""
+    """Return the step that filters the audit log and its rotated files on a node."""
     resource, _, group = wanted.kind.partition(".")
     of_object = {"resource": resource, "apiGroup": group, "namespace": wanted.namespace, "name": wanted.name}
     variables = {
@@ -54,17 +54,17 @@ def ask_log(path: str, wanted: Wanted) -> Ask:
 
 
 def _encode(text: str) -> str:
-    """As Go's encoding/json writes it."""
+    """Encode a string as Go's encoding/json does."""
     return _ESCAPED_BY_GO.sub(lambda found: f"\\u{ord(found[0]):04x}", json.dumps(text, ensure_ascii=False))
 
 
 def _format_time(time: datetime | None) -> str:
-    """As in the log, where times compare as texts."""
+    """Format a time as the audit log does, so that times can be compared as strings."""
     return time.astimezone(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z") if time else ""
 
 
 def parse_log(node: str, answer: str) -> NodeLog:
-    """Read the answer to `ask_log`: events, and notes that begin with `#`."""
+    """Parse the output of a node's log query, which has events and notes that begin with `#`."""
     log = NodeLog(node)
     for line in dict.fromkeys(answer.split("\n")):  # a rotation can repeat lines
         word, _, rest = line.partition(" ")
@@ -85,7 +85,7 @@ def parse_log(node: str, answer: str) -> NodeLog:
 
 
 def _describe(node: str, event: dict[str, Any]) -> Event:
-    """Raises what a line that is no event causes."""
+    """Convert a raw audit event to sloth's fields. Raises KeyError, ValueError or similar if the line is not an event."""
     user, acting, target = event["user"], event.get("impersonatedUser"), event.get("objectRef") or {}
     if not _TIME.fullmatch(event["stageTimestamp"]):
         raise ValueError("no time")
@@ -111,7 +111,10 @@ def _describe(node: str, event: dict[str, Any]) -> Event:
 
 
 def merge_logs(logs: Sequence[NodeLog], last: int) -> tuple[list[Event], bool]:
-    """The newest events, oldest first, and whether there are older ones. None is older than where a node had to stop."""
+    """Return the newest events, oldest first, and whether older events exist.
+
+    No event is older than the point at which a node's output was cut off.
+    """
     stops = [min(event["at"] for event in log.events) for log in logs if log.more and log.events]
     events = sorted((event for log in logs for event in log.events), key=lambda event: (event["at"], event["node"]))
     stop = max(stops, default="")

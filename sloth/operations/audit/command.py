@@ -29,7 +29,7 @@ Anchor = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Register the subcommands of `sloth audit`."""
 
     @verb(group, "show")
     def show(

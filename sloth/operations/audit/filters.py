@@ -29,7 +29,7 @@ class Wanted:
     until: datetime | None = None
 
     def takes(self, entry: dict[str, Any]) -> bool:
-        """Of sloth's own log. Nodes filter the API servers' logs themselves."""
+        """Return whether an entry of sloth's own log passes the filters. Nodes filter the API servers' logs themselves."""
         return (
             self.cluster in ("", entry.get("cluster"), entry.get("server"))
             and self.kind in ("", entry.get("kind"), str(entry.get("kind")).partition(".")[0])
@@ -43,7 +43,7 @@ class Wanted:
         )
 
     def list_doubts(self) -> list[str]:
-        """Filters that hardly anything passes: an empty answer must not be taken for "nobody did that"."""
+        """Return warnings about filters that hardly anything passes, so that an empty result is not read as "nobody did that"."""
         resource, doubts = self.kind.partition(".")[0], []
         if resource and not (resource.islower() and resource.endswith("s")):
             doubts.append("--kind takes the plural in lower case, as RBAC rules do: secrets, deployments.apps")
@@ -59,7 +59,7 @@ class Wanted:
 
 
 def _list_users(entry: dict[str, Any]) -> list[Any]:
-    """Who typed it, whom the cluster saw, as whom they acted, and for whom a login is."""
+    """Return an entry's users: who ran the command, whom the cluster saw, who was impersonated, and whom a login is for."""
     by, who = str(entry.get("by", "")), str(entry.get("who", ""))
     login = entry.get("name") if "login" in entry else None
     return [
@@ -73,7 +73,7 @@ def _list_users(entry: dict[str, Any]) -> list[Any]:
 
 
 def parse_time(option: str, text: str) -> datetime | None:
-    """Read how long ago, such as `1d`, or a date or time of ISO 8601, by default in UTC. Raises UsageError."""
+    """Parse a duration before now, such as `1d`, or an ISO 8601 date or time, by default in UTC. Raises UsageError."""
     if not text:
         return None
     try:

@@ -1,4 +1,4 @@
-"""The work of `sloth autoscaler`."""
+"""Implements `sloth autoscaler status`."""
 
 from __future__ import annotations
 

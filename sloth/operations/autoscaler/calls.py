@@ -1,4 +1,4 @@
-"""The answer to each call of cluster-autoscaler, from memory."""
+"""Handles the gRPC calls of cluster-autoscaler from data in memory."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _OUT_OF_RESOURCES, _OTHER = 1, 99  # cloudprovider.InstanceErrorClass
 
 
 def answers(ledger: Ledger, catalogues: Mapping[str, Catalogue]) -> dict[str, Answer]:
-    """Method -> function from its request to the fields of its response. They raise UsageError, NotImplementedError."""
+    """Map each gRPC method to a handler that returns the response's fields. Handlers raise UsageError, NotImplementedError."""
 
     def group_of(request: Any) -> dict[str, Any]:
         found = ledger.registered(request.node.name, request.node.providerID)

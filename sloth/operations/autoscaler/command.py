@@ -40,7 +40,7 @@ def register(group: typer.Typer) -> None:
 
 
 def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
-    """Run the command. Raises SlothError."""
+    """Run `sloth autoscaler serve` until it is stopped. Raises SlothError."""
     if find_spec("grpc") is None:
         raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint=extra_hint("autoscaler"))
     given = re.fullmatch(r"([\w.-]+|\[[0-9a-fA-F:]+\]):([0-9]{1,5})", listen)

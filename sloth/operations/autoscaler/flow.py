@@ -1,4 +1,4 @@
-"""The flows of the autoscaler: the phases of `up` for the nodes that come or go. It repairs and reconfigures no other."""
+"""The autoscaler's workflows: the phases of `up` for added or removed nodes. Other nodes are not repaired or reconfigured."""
 
 from __future__ import annotations
 
@@ -33,32 +33,32 @@ def inspect_phases(tools: Tools) -> list[Phase]:
 
 
 def keep(tools: Tools, name: str) -> list[Phase]:
-    """Put a node back into service whose removal was refused."""
+    """Return the phases that put a node back into service after its removal was refused."""
     return [*find_server_phases(tools), KeepNode(name)]
 
 
 def annotate(tools: Tools) -> list[Phase]:
-    """Tell cluster-autoscaler which nodes must stay. The phases change only annotations, so they need no lock."""
+    """Return the phases that tell cluster-autoscaler which nodes must stay. They change only annotations, so need no lock."""
     return [*find_server_phases(tools), AnnotateKeptNodes(tools.distribution)]
 
 
 def guard_pods(tools: Tools, names: Collection[str]) -> list[Phase]:
-    """Refuse nodes whose drain would be refused, before they are marked as leaving."""
+    """Return the phases that reject nodes whose drain would be refused, before the nodes are marked as leaving."""
     return [*find_server_phases(tools), ListLostPods(tuple(names), lambda _: None, hint="sloth autoscaler status")]
 
 
 def shrink(tools: Tools) -> list[Phase]:
-    """Remove the nodes that the record has as leaving, and those that lost their machines."""
+    """Return the phases that remove the nodes that the state marks as leaving, and the nodes that lost their machines."""
     return [*inspect_phases(tools), MarkVanished(tools.distribution), Remove(tools.distribution)]
 
 
 def remove(tools: Tools, names: Collection[str]) -> list[Phase]:
-    """Remove these leaving workers, whatever their pool."""
+    """Return the phases that remove the leaving workers `names`, whatever their pool."""
     return [*inspect_phases(tools), Remove(tools.distribution, names=tuple(names))]
 
 
 def grow(tools: Tools, provider: str, new: Collection[str], members: Collection[str]) -> list[Phase]:
-    """Create and join nodes whose leases are in the record."""
+    """Return the phases that create and join the nodes `new`, whose leases are already in the state."""
     own: list[Phase] = [
         Preflight(renews_images=True),
         Machines(tools.make_key, login_for=None),  # it sees only the new nodes, and nobody would export a fresh key
@@ -89,5 +89,5 @@ def grow(tools: Tools, provider: str, new: Collection[str], members: Collection[
 
 
 def catch_up(tools: Tools) -> list[Phase]:
-    """Peers and labels after a removal, an interruption, or the return of a node that missed a change."""
+    """Return the phases that update peers and labels after a removal or interruption, or for a node that missed a change."""
     return [*inspect_phases(tools), Peers(), Labels(tools.distribution)]

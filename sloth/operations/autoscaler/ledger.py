@@ -1,4 +1,4 @@
-"""The pools as cluster-autoscaler sees them: the record's nodes, and the requests that are not in the record yet.
+"""Tracks the pools as cluster-autoscaler sees them: the nodes in the state, and the requests that are not in the state yet.
 
 Calls must be answered within seconds, and a run takes minutes. So they only change this ledger, and the worker carries it out.
 """
@@ -18,7 +18,7 @@ from sloth.model.spec import ClusterSpec, PoolSpec
 
 
 class State(IntEnum):
-    """As `InstanceState` of the protocol."""
+    """The state of an instance, with the values of `InstanceState` in cluster-autoscaler's protocol."""
 
     RUNNING = 1
     CREATING = 2
@@ -39,7 +39,7 @@ class Instance:
 
 
 class Ledger:
-    """Hold `lock` for every use."""
+    """The instances of the autoscaled pools. Hold `lock` for every use."""
 
     def __init__(self, spec: ClusterSpec, record: Record) -> None:
         self.lock = threading.RLock()
@@ -53,7 +53,7 @@ class Ledger:
         return {pool.name: pool for pool in self.spec.pools if pool.autoscale and pool.role == "worker"}
 
     def follow(self, spec: ClusterSpec, record: Record) -> None:
-        """Take over what the worker or another run has recorded."""
+        """Update the instances from the spec and state that the worker or another run has saved."""
         self.spec, self.record = spec, record
         pools = self.pools
         leases = {lease.name: lease.pool for lease in record.leases if lease.pool in pools and lease.role == "worker"}
@@ -74,7 +74,7 @@ class Ledger:
                 self.failures.pop(one.pool, None)
 
     def pool(self, name: str) -> PoolSpec:
-        """Raises UsageError for a pool that is not autoscaled."""
+        """Return the pool called `name`. Raises UsageError if the pool is not autoscaled."""
         if name not in self.pools:
             raise _refused(f"pool {name} is not autoscaled")
         return self.pools[name]
@@ -87,33 +87,36 @@ class Ledger:
         return sum(one.state != State.DELETING for one in self.of(pool))
 
     def find(self, name: str, provider_id: str) -> Instance | None:
-        """By a node's name, or by id: for an instance without a node, cluster-autoscaler sends the id as both."""
+        """Find an instance by node name or by id. For an instance without a node, cluster-autoscaler sends the id as both."""
         by_id = name == provider_id
         return next((one for one in self.instances if name and name == (one.id if by_id else one.name)), None)
 
     def registered(self, name: str, provider_id: str) -> Instance | None:
-        """Learn a node's id from Kubernetes: with any other, cluster-autoscaler would delete it as never registered."""
+        """Return a node's instance, and store its Kubernetes `provider_id`.
+
+        With any other id, cluster-autoscaler would delete the node as never registered.
+        """
         found = self.find(name, provider_id)
         if found:
             found.id = provider_id
         return found
 
     def increase(self, pool: str, delta: int) -> None:
-        """Raises UsageError."""
+        """Request `delta` more nodes for a pool. Raises UsageError."""
         have, most = self.target(pool), self.pool(pool).most
         if not 0 < delta <= most - have:
             raise _refused(f"pool {pool} cannot grow by {delta}: it has {have} of at most {most} nodes")
         self.instances += [_new(pool) for _ in range(delta)]
 
     def decrease(self, pool: str, delta: int) -> None:
-        """Withdraw requests, those without a machine first; never a node that has joined. Raises UsageError."""
+        """Withdraw open requests, first the requests without a machine. Never removes a joined node. Raises UsageError."""
         open_ = sorted((one for one in self.of(pool) if one.state == State.CREATING), key=lambda one: one.name)
         if not 0 < -delta <= len(open_):
             raise _refused(f"the target of pool {pool} cannot change by {delta}: {len(open_)} requests are open")
         self._drop(open_[:-delta])
 
     def delete(self, pool: str, nodes: Sequence[tuple[str, str]]) -> None:
-        """All of these (name, id) or none. Raises UsageError."""
+        """Mark all of `nodes`, given as (name, id), for deletion, or none of them. Raises UsageError."""
         own = self.of(pool)
         found = {name: self.find(name, provider_id) for name, provider_id in nodes}
         if strange := [name for name, one in found.items() if one not in own]:
@@ -126,7 +129,7 @@ class Ledger:
         self._drop(going)
 
     def wanted(self, pool: str = "") -> list[Instance]:
-        """What has to be created or finished."""
+        """Return the instances that must still be created or finished."""
         return [one for one in self.instances if one.state == State.CREATING and not one.error and pool in ("", one.pool)]
 
     def going(self) -> list[str]:
@@ -139,7 +142,7 @@ class Ledger:
                 one.state = State.RUNNING
 
     def fail(self, requests: Sequence[Instance], error: SlothError) -> None:
-        """Part these requests from their leases, so that cluster-autoscaler learns why and tries another pool."""
+        """Mark `requests` as failed and detach their leases, so that cluster-autoscaler learns why and tries another pool."""
         self.note_failure([one.pool for one in requests if one.state == State.CREATING], error)
         for one in requests:
             if one.state == State.CREATING:

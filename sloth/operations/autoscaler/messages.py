@@ -75,5 +75,5 @@ def _pool() -> Any:
 
 
 def message(name: str) -> Any:
-    """The class of that message."""
+    """Return the protobuf class of the message `name`."""
     return message_factory.GetMessageClass(_pool().FindMessageTypeByName(name))

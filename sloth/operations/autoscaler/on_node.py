@@ -1,4 +1,4 @@
-"""The server on a control-plane node. Each node runs one, and only the one that cluster-autoscaler calls does any work."""
+"""Runs the autoscaler's server on each control-plane node. Only the server that cluster-autoscaler calls does any work."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ _REMEMBERED = 3600.0  # seconds of a failure; cluster-autoscaler tries a pool ag
 
 
 def wait_for_store(options: Options, name: str, emit: Emit, stop: Stop) -> NodeStore:
-    """Return the node's store once it has a finished `up`, which starts the service before its end. Raises Interrupted."""
+    """Wait for the state of a finished `up`, and return the node's store. `up` starts this service before it finishes.
+
+    Raises Interrupted.
+    """
     store = NodeStore(options, name, copies=Path(FOLDER), secrets=Path(SECRETS), folder=Path(AUTOSCALER_FOLDER, "store"))
     said = ""
     while True:
@@ -44,7 +47,7 @@ def wait_for_store(options: Options, name: str, emit: Emit, stop: Stop) -> NodeS
 
 
 class NodeDuty:
-    """Lets a worker work while it is called, and writes the report that `sloth.health.autoscaling` reads."""
+    """Runs the worker only while cluster-autoscaler calls this node, and writes the report for `sloth.health.autoscaling`."""
 
     def __init__(self, worker: Worker, report: Path = Path(AUTOSCALER_REPORT)) -> None:
         self._worker, self._report = worker, report
@@ -52,7 +55,7 @@ class NodeDuty:
         self._write_report()
 
     def refresh(self) -> None:
-        """Begin a loop of cluster-autoscaler. Raises SlothError."""
+        """Handle `Refresh`, with which cluster-autoscaler begins each loop. Raises SlothError."""
         self._worker.refresh()
         self._called_at = time.monotonic()
         self._write_report()

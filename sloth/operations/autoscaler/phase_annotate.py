@@ -31,7 +31,7 @@ class AnnotateKeptNodes:
     title: str = "Annotate the nodes that must stay"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError, and changes no annotation, if the cloud or the API does not respond."""
+        """Annotate the nodes. Raises SlothError, and changes no annotation, if the cloud or the API does not respond."""
         server = server_of(cluster)
         names = sorted(name for name in autoscaled_nodes(cluster) if cluster.record.node(name).joined)
         reasons: dict[str, str] = {}
@@ -47,7 +47,7 @@ class AnnotateKeptNodes:
 
 
 def annotate_nodes(reasons: Mapping[str, str], client: Client, _say: object = None) -> bool:
-    """Update the annotations, and return whether any changed. `reasons` has each autoscaled node, with "" if none is known."""
+    """Update the annotations, and return whether any changed. `reasons` maps each autoscaled node to why it must stay, or ""."""
     pods = [pod for label in (DATABASE, COPY_OF) for pod in client.list("pods", "*", labels=label, fields="status.phase=Running")]
     databases = {pod["spec"].get("nodeName") for pod in pods}
     has_changed = False

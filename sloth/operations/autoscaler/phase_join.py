@@ -1,4 +1,4 @@
-"""Phases: make new nodes known to the others, which get peers and labels and nothing else."""
+"""Phases that announce new nodes to the existing nodes, which get only peers and labels."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from sloth.phases.tailnet import add_to_tailnet
 
 @dataclass(frozen=True)
 class Peers:
-    """Set up the mesh on `new` nodes, and update the peers of all that answer."""
+    """A phase that sets up the mesh on the `new` nodes, and updates the peers of all reachable nodes."""
 
     new: Collection[str] = ()
     title: str = Mesh.title
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ConfigError, and ConnectError if a new node cannot reach one that answers."""
+        """Update the mesh. Raises ConfigError, and ConnectError if a new node cannot reach a node that responds to sloth."""
         if cluster.spec.mesh.kind == "tailscale":
             yield from add_to_tailnet(cluster, self.new)
             return cluster
@@ -41,7 +41,7 @@ class Peers:
         return replace(cluster, record=done.record)
 
     def _same_mtu(self, cluster: Cluster) -> Cluster:
-        """Another MTU would have to reach every node and every running pod."""
+        """Set the mesh MTU. Raises ConfigError if new nodes need a lower MTU, which every node and running pod would need too."""
         before = with_mtu(_among(cluster, cluster.facts.keys() - self.new)).spec.mesh.mtu
         cluster = with_mtu(cluster)
         if (mtu := cluster.spec.mesh.mtu) < before:
@@ -52,7 +52,7 @@ class Peers:
 
 @dataclass(frozen=True)
 class LeaveOthers:
-    """Later phases take every other node that answers for prepared, and every such worker for a member."""
+    """A phase that makes later phases treat all other reachable nodes as prepared, and the workers among them as joined."""
 
     new: Collection[str]
     title: str = "Leave other nodes as they are"
@@ -70,7 +70,10 @@ class LeaveOthers:
 
 
 class Labels(ClusterServices):
-    """Without the wait for all nodes: a broken one would hold the lock, and cluster-autoscaler watches the new ones."""
+    """A phase like ClusterServices, but without the wait for all nodes.
+
+    A broken node would keep the lock held, and cluster-autoscaler watches the new nodes.
+    """
 
     def run(self, cluster: Cluster) -> PhaseRun:
         members = [name for name, node in cluster.record.nodes.items() if node.joined and not node.leaving]

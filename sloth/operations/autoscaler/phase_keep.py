@@ -1,4 +1,4 @@
-"""Phase: keep a node that cluster-autoscaler gave up although it has volumes or a protection. It looks only at pods."""
+"""Phase: keep a node that has volumes or deletion protection, which cluster-autoscaler ignores because it checks only pods."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class KeepNode:
     title: str = "Keep the node"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError if the API does not answer."""
+        """Allow pods on the node again. Raises SlothError if the API does not respond."""
         name = self.name
         yield Api(title=f"let pods onto {name} again", node=name, servers=(server_of(cluster),), work=partial(readmit, name))
         return cluster

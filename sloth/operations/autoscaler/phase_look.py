@@ -1,4 +1,4 @@
-"""Phases: find the cluster as it is. Nodes are needed most when others have failed, so a silent node stops nothing."""
+"""Phases that inspect the cluster. An unreachable node stops nothing, because nodes are needed most when others have failed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sloth.phases.server import kubectl_of, server_of
 
 @dataclass(frozen=True)
 class Only:
-    """A phase of `up` that sees only these nodes."""
+    """A wrapper that runs a phase of `up` on only the nodes `names`."""
 
     inner: Phase
     names: Collection[str]
@@ -39,7 +39,7 @@ class Only:
 
 @dataclass(frozen=True)
 class FindAll:
-    """Every recorded node, also without a running machine: it must stay a peer of the others."""
+    """A phase that finds every node in the state, even without a running machine, because such a node must remain a peer."""
 
     title: str = "Find machines"
 
@@ -55,7 +55,7 @@ class FindAll:
 
 @dataclass(frozen=True)
 class InspectMembers:
-    """Facts of the members that answer. Without a control-plane node among them, nothing is bought or deleted."""
+    """A phase that gathers the facts of reachable members. If no control-plane node responds, nothing is created or deleted."""
 
     distribution: Distribution
     title: str = Inspect.title
@@ -69,7 +69,10 @@ class InspectMembers:
 
 @dataclass(frozen=True)
 class CheckSshKey:
-    """Buy nothing with a replaced key. A control-plane node that lets this run in may have missed the rotation."""
+    """A phase that refuses to create machines with a replaced SSH key.
+
+    A control-plane node that accepts this run's key may have missed the rotation.
+    """
 
     login_for: LoginFor
     title: str = "Check the SSH key"
@@ -81,7 +84,10 @@ class CheckSshKey:
 
 @dataclass(frozen=True)
 class MarkVanished:
-    """Autoscaled nodes whose machines were taken away, as spot machines are, leave. Kubernetes must agree with the cloud."""
+    """A phase that marks autoscaled nodes as leaving if their machines are gone, as happens to spot machines.
+
+    Kubernetes must agree with the cloud.
+    """
 
     distribution: Distribution
     title: str = "Find lost machines"

@@ -1,4 +1,4 @@
-"""Phase: remove the leaving nodes of autoscaled pools, with one run of the engine for each cloud."""
+"""Phase: remove the leaving nodes of autoscaled pools, with one Pulumi run for each cloud."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from sloth.phases.volume_guard import guard_new_volumes, guard_volumes
 
 @dataclass(frozen=True)
 class Remove:
-    """A node that cannot be drained, or a cloud that fails, does not keep the others."""
+    """A phase that removes leaving nodes. A failed drain or a failing cloud does not prevent the removal of other nodes."""
 
     distribution: Distribution
     title: str = "Remove nodes"
     names: Sequence[str] = ()  # in place of the autoscaled nodes
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises all failures together."""
+        """Drain and delete the leaving nodes. Raises all failures together."""
         server = server_of(cluster)
         errors: list[SlothError] = []
         empty: dict[str, list[str]] = {}

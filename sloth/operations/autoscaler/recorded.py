@@ -1,4 +1,4 @@
-"""What the autoscaler works from: the spec and the pins of the last `sloth up`, never a file that somebody is editing."""
+"""Prepares the autoscaler to work from the spec and pins of the last `sloth up`, never from a file that is being edited."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.runtime.lock_file import lock_path
 
 
 def require_record(state: State, name: str) -> Record:
-    """The record. Raises UsageError, StateError."""
+    """Load the state of a cluster that has been created. Raises UsageError, StateError."""
     record = state.load()
     if record is None or not (record.founded and record.document and record.mesh_seed):
         raise UsageError("usage/unknown-cluster", f"cluster `{name}` not found in the state", hint="sloth state list")
@@ -23,7 +23,7 @@ def require_record(state: State, name: str) -> Record:
 
 
 def clouds(spec: ClusterSpec) -> list[Cloud]:
-    """List the clouds for which this computer needs the engine."""
+    """List the clouds for which this computer needs Pulumi."""
     if own_node():
         return list_node_clouds(spec)
     plugins = map(registry.provider, dict.fromkeys(pool.provider for pool in spec.pools))
@@ -31,7 +31,7 @@ def clouds(spec: ClusterSpec) -> list[Cloud]:
 
 
 def install_engine(loaded: Loaded) -> None:
-    """Install the engine and its plugins where they are missing, as in a new pod. Raises SlothError."""
+    """Install Pulumi and its plugins if they are missing, as in a new pod. Raises SlothError."""
     from sloth.files.paths import cache_dir
     from sloth.pulumi import install, plugins, tool
 

@@ -1,4 +1,4 @@
-"""One run under the cluster's lock: turns the ledger into requests for `change_nodes`."""
+"""Performs one scaling run under the cluster's lock, by turning the ledger into requests for `change_nodes`."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _LASTING_REFUSALS = ("volumes/would-be-lost", "kube/would-be-lost", "usage/prote
 
 @dataclass
 class Scaling:
-    """A failure ends only the part in which it happens, and is in `errors` afterwards."""
+    """One scaling run. A failure ends only the step in which it happens, and is collected in `errors`."""
 
     context: RunContext
     ledger: Ledger
@@ -38,7 +38,7 @@ class Scaling:
     errors: list[SlothError] = field(default_factory=list)
 
     def run(self, pools: Sequence[str]) -> bool:
-        """Remove nodes, then grow these pools. Returns whether every member has heard of it. Raises SlothError."""
+        """Remove nodes, then grow `pools`. Return whether every member was told of the changes. Raises SlothError."""
         self._shrink()
         for pool in pools:
             self._grow(pool)
@@ -69,7 +69,7 @@ class Scaling:
                 self._change(replace(_REQUEST, list_phases=flow.shrink))
 
     def _remove(self, members: Sequence[str]) -> None:
-        """Remove these nodes together. After a refusal, each is requested alone, and stays if it is refused again."""
+        """Remove `members` together. After a refusal, try each node alone, and keep any node that is refused again."""
         if not members:
             return
         with self._part():
@@ -132,7 +132,7 @@ class Scaling:
         return leases
 
     def _give_up(self, requests: Sequence[Instance], names: Sequence[str], error: SlothError) -> None:
-        """Machines that did not join, or whose commands failed afterwards, are deleted at once."""
+        """Fail the requests, and at once delete the machines that did not join or whose later commands failed."""
         with self.ledger.lock:
             self.ledger.fail(requests, error)
         record = self.context.record

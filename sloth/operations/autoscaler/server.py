@@ -22,11 +22,14 @@ from sloth.phases.addons import digest_key
 
 @contextmanager
 def serving(worker: Worker, listen: str, on_loop: Callable[[], None]) -> Iterator[int]:
-    """Answer calls within the block; gives the port. `on_loop` begins each loop of cluster-autoscaler. Raises UsageError."""
+    """Serve gRPC calls within the block, and yield the port. `on_loop` runs at the start of each loop of cluster-autoscaler.
+
+    Raises UsageError.
+    """
     ledger = worker.ledger
 
     def certificates() -> Any:
-        """For each connection, so that a rotation needs no restart."""
+        """Return the TLS configuration. gRPC calls this for each connection, so a rotation needs no restart."""
         addon_spec = find_autoscaler_spec(ledger.spec)
         return _certificates(digest_key(ledger.record), purpose(addon_spec), address(addon_spec).rpartition(":")[0])
 

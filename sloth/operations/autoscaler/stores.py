@@ -1,4 +1,4 @@
-"""Where the server finds the cluster's state: at an address, or in the copy of the control-plane node on which it runs."""
+"""Gives the server the cluster's state: from a URL, or from the state replica of the control-plane node on which it runs."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ class Store:
 
     @contextmanager
     def open(self) -> Iterator[Options]:
-        """Give the options for one run."""
+        """Yield the options for one run."""
         yield self._options
 
 
 class NodeStore(Store):
-    """A store in memory, made anew between runs whenever the node's copy or its secrets have changed.
+    """A store in memory that is recreated between runs whenever the node's state replica or secrets have changed.
 
     So it cannot diverge from that copy. While the copy stays as it is, the store keeps what a run has fetched from other nodes.
     """

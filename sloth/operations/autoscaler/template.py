@@ -22,7 +22,7 @@ _DISK = "15Gi"
 
 
 def template(spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None, *, reserves: bool = False) -> dict[str, Any] | None:
-    """Fields of the message `Node`; None while processors or memory are unknown. `reserves`: `Record.reserves_memory`."""
+    """Return the fields of a template `Node`, or None while CPUs or memory are unknown. `reserves`: `Record.reserves_memory`."""
     plugin = registry.provider(pool.provider)
     size, labels = _at_cloud(plugin, spec, pool, catalogue) if isinstance(plugin, Cloud) else (Size(name=""), {})
     kubelet = merged(spec.kubernetes.kubelet, pool.kubelet)
@@ -44,7 +44,10 @@ def template(spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None, *, 
 
 
 def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None) -> tuple[Size, dict[str, str]]:
-    """The first size, one on offer if possible, and the labels that are certain: a zone only if the pool has just one."""
+    """Return the pool's first size, preferring an available size, and the labels that are certain.
+
+    A zone is labelled only if the pool has just one.
+    """
     places = cloud.choices(spec, pool, "location")
     zones = cloud.kubernetes.get("locationLabels", "").split()
     labels = {"sloth.dev/provider": cloud.name, **(dict.fromkeys(zones, places[0]) if len(places) == 1 else {})}

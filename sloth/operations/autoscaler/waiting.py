@@ -38,7 +38,7 @@ def require_finished(spec: ClusterSpec, record: Record) -> None:
 
 
 def _has_shared_edits(record: Record) -> bool:
-    """Return whether an unfinished run has edits of what each scaling writes too: the mesh, and the resources at clouds."""
+    """Return whether an unfinished run has edited settings that scaling also writes: the mesh, and the resources at clouds."""
     if not record.document or record.document == record.nodes_document:
         return False
     old, new = (from_document(document).spec for document in (record.document, record.nodes_document))

@@ -1,4 +1,4 @@
-"""Decides when to run. It holds the cluster's lock only during a run, and waits while somebody else has it."""
+"""Decides when to scale. The worker holds the cluster's lock only during a run, and waits while someone else has the lock."""
 
 from __future__ import annotations
 
@@ -39,10 +39,10 @@ _BUSY = (*_PASSING, "autoscaler/waiting")
 
 
 class Worker:
-    """`refresh` is for any thread, everything else for the main one, which gets the signals."""
+    """Carries out the ledger's requests. Call `refresh` from any thread, the rest from the main thread, which gets signals."""
 
     def __init__(self, store: Store, emit: Emit, stop: Stop) -> None:
-        """Raises UsageError, StateError."""
+        """Load the state, and build the ledger. Raises UsageError, StateError."""
         self._store, self._emit, self._reading = store, emit, threading.Lock()
         record = store.load()
         self.ledger = Ledger(from_document(record.document).spec, record)
@@ -56,7 +56,7 @@ class Worker:
         self._said: list[str] = []
 
     def refresh(self) -> None:
-        """Read the record. Raises SlothError."""
+        """Reload the state into the ledger. Raises SlothError."""
         with self._reading:  # an older record must not overtake a newer one
             record, spec = self._store.load(), self.ledger.spec
             if record.document != self.ledger.record.document:
@@ -65,7 +65,7 @@ class Worker:
                 self.ledger.follow(spec, record)
 
     def step(self) -> None:
-        """Do what is due. A new request does not wait for the retry of an old one."""
+        """Survey the clouds or scale, if either is due. A new request does not wait for the retry of an old request."""
         with self.ledger.lock:
             work = {*self.ledger.wanted(), *self.ledger.going()}
         if time.monotonic() >= self._survey_at:
@@ -80,7 +80,7 @@ class Worker:
             self._pause = min(2 * self._pause, SURVEY) if any(error.code not in _BUSY for error in errors) else RETRY
 
     def _note_obstacle(self, errors: Sequence[SlothError]) -> None:
-        """Remember why requests are still open. A colleague's lock counts only after a while."""
+        """Record why requests are still open. Another user's lock counts as a failure only after a while."""
         now = time.monotonic()
         self._failing_since = (self._failing_since or now) if errors else 0.0
         lasting = [error for error in errors if error.code not in _PASSING or now - self._failing_since >= PATIENCE]
@@ -89,7 +89,7 @@ class Worker:
                 self.ledger.note_failure([one.pool for one in self.ledger.wanted()], error)
 
     def stand_by(self) -> None:
-        """Forget all requests that are not in the record. cluster-autoscaler repeats them to the server that it calls now."""
+        """Forget all requests that are not in the state. cluster-autoscaler repeats them to the server that it now calls."""
         with self.ledger.lock:
             self.ledger.instances = []
             self.ledger.follow(self.ledger.spec, self.ledger.record)
@@ -135,7 +135,10 @@ class Worker:
             self._note_unknown_sizes(error)
 
     def _note_unknown_sizes(self, error: SlothError) -> None:
-        """cluster-autoscaler asks for no node of an empty pool whose size is unknown, so no request would fail."""
+        """Record a failure for each empty pool whose node size is unknown.
+
+        cluster-autoscaler requests no node for such a pool, so no request would fail.
+        """
         with self.ledger.lock:
             for pool in self.ledger.pools.values():
                 if pool.provider not in self.catalogues and not self.ledger.of(pool.name) and error.code not in _BUSY:
@@ -155,7 +158,7 @@ class Worker:
                 yield context
 
     def _report(self, errors: Sequence[SlothError]) -> None:
-        """A wait is reported once."""
+        """Emit each error as a warning. A reason for waiting is reported only once."""
         for error in () if self.stop.requested else errors:
             if error.code not in _BUSY:
                 lines = (f"{error.code}: {error.summary}", error.detail, f"next: {error.hint}")

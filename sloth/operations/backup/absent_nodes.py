@@ -1,4 +1,4 @@
-"""A restore while nodes are away: when it may go on, and what it notes for them. docs/decisions/0063-returning-nodes.md"""
+"""Decides whether a restore may skip unreachable nodes, and records what they miss. docs/decisions/0063-returning-nodes.md"""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _TITLE = "nodes are unreachable"
 
 
 def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
-    """Return the cluster on which the restore goes on. Raises the errors of the silent nodes if that is not safe.
+    """Return the cluster with which the restore continues. Raises the unreachable nodes' errors if continuing is not safe.
 
     Silent control-plane nodes leave it, and so leave the mesh, the balancers, the DNS record and the virtual IP.
     """
@@ -39,7 +39,7 @@ def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
 
 
 def _find_danger(cluster: Cluster) -> str:
-    """Return why the silent members could serve other data than the restored one; "" if they cannot."""
+    """Return why the unreachable members could serve data other than the restored data, or "" if they cannot."""
     silent, record = cluster.silent_servers, cluster.record
     if not silent:
         return ""
@@ -56,7 +56,7 @@ def _find_danger(cluster: Cluster) -> str:
 
 
 def require_noted(cluster: Cluster) -> PhaseRun:
-    """Raise the errors of nodes that have fallen silent in the middle of the restore. The others were left out before."""
+    """Raise the errors of nodes that became unreachable during the restore. Other unreachable nodes were excluded earlier."""
     late = [node.name for node in cluster.nodes if missed.RESTORE not in cluster.record.node(node.name).missed]
     raise_all(_TITLE, [cluster.silent[name] for name in late if name in cluster.silent])
     return cluster
@@ -64,12 +64,12 @@ def require_noted(cluster: Cluster) -> PhaseRun:
 
 
 def on_answering_node(request: Restoring, cluster: Cluster) -> Restoring:
-    """Choose another node for the backup's data if the first one is away."""
+    """Return the request with another node for the backup's data if the chosen node is unreachable."""
     return request if cluster.answers(request.node) else replace(request, node=cluster.answering_control_plane[0].name)
 
 
 def with_absent(record: Record, cluster: Cluster, restore: str) -> Record:
-    """Note that the silent members miss this restore. A note of an earlier one stays, and so survives a rollback."""
+    """Record that the unreachable members miss this restore. The mark of an earlier restore stays, so it survives a rollback."""
     workers = [name for name in cluster.silent_members if name not in cluster.silent_servers]
     workers = [name for name in workers if missed.RESTORE not in record.node(name).missed]
     record = missed.with_missed(record, workers, missed.RESTORE, restore)
@@ -83,5 +83,5 @@ def list_absent(record: Record, restore: str) -> list[str]:
 
 
 def without_absent(record: Record, names: Sequence[str]) -> Record:
-    """Forget the notes of a restore that was undone."""
+    """Remove the marks that say that the nodes `names` missed a restore, after that restore was undone."""
     return missed.without_missed(record, names, (missed.RESTORE, missed.ETCD_DATA))

@@ -1,4 +1,4 @@
-"""The work of `sloth backup create`."""
+"""Implements `sloth backup create`."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from sloth.runtime.spec import known_spec
 def create_backup(
     options: Options, *, volumes: bool = True, flags: VolumeFlags | None = None, loaded: Loaded | None = None
 ) -> Outcome:
-    """Create a backup and store it. One that is not whole is stored too, and is a failure. Raises SlothError."""
+    """Create a backup and store it. An incomplete backup is also stored, but counts as a failure. Raises SlothError."""
     loaded = loaded or known_spec(options)
     flags = flags or VolumeFlags()
     wanted = flags.apply(loaded.spec.backup.volumes)
@@ -91,7 +91,10 @@ def create_backup(
 
 
 def _renew_inventory(context: RunContext, place: Place, record: Record) -> list[str]:
-    """Return sentences about what has vanished. A key that may only list and add files makes backups too."""
+    """Update the inventory, and return warnings about vanished backups.
+
+    Errors are ignored, because a key that may only list and add files can still create backups.
+    """
     losses: list[str] = []
     with suppress(StateError):
         inventory = Inventory(place, record, policy_of(context.loaded.spec.backup.keep))
@@ -136,7 +139,7 @@ def _mark_complete(context: RunContext, made: CreatedBackup, place: Place) -> No
 
 
 def _judge(context: RunContext, place: Place, manifest: Manifest) -> Row:
-    """Judge what has arrived."""
+    """Assess the new backup by the files that have arrived at the backup location."""
     files = place.sizes()
     row = judge(place, manifest, files)
     with suppress(StateError):  # the key may not be allowed to read

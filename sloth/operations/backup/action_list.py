@@ -1,4 +1,4 @@
-"""The work of `sloth backup list`."""
+"""Implements `sloth backup list`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The work of `sloth backup prune`."""
+"""Implements `sloth backup prune`."""
 
 from __future__ import annotations
 
@@ -45,7 +45,10 @@ _OLDER_SPEC = "backups that the applied spec keeps stay too, because this one is
 def prune_backups(
     options: Options, *, yes: bool, dry_run: bool, forget: Sequence[str] = (), trust_import: bool = False, spare: bool = False
 ) -> Outcome:
-    """Delete the backups that retention does not keep; with `spare`, none that a flood may have displaced. Raises SlothError."""
+    """Delete the backups that retention does not keep. `spare` keeps the backups that a flood of new backups may have displaced.
+
+    Raises SlothError.
+    """
     loaded = known_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
@@ -86,7 +89,7 @@ def prune_backups(
 
 
 def _may_be_outdated(options: Options, loaded: Loaded) -> bool:
-    """Return whether the spec came with an import, and no copy in the cluster confirms its `keep`."""
+    """Return whether the spec came with an import, and no state replica in the cluster confirms the spec's `keep`."""
     if read_import_note(data_root(options), loaded.spec.name) is None:
         return False
     with run_context(options, loaded, LOOKUP, lock=False) as context:
@@ -95,7 +98,7 @@ def _may_be_outdated(options: Options, loaded: Loaded) -> bool:
 
 
 def open_inventory(place: Place, record: Record, keep: Mapping[str, int], sent: Sequence[str]) -> Inventory:
-    """Read the inventory, and pin what nodes have sent, before any backup is judged. Raises StateError."""
+    """Read the inventory, and pin the files that nodes have uploaded, before any backup is assessed. Raises StateError."""
     if lacks_private_key(record):
         raise explain_missing_key("prune backups")
     require_mounted(place, record.cluster, record)
@@ -118,7 +121,7 @@ def _refuse_imported(policy: Mapping[str, int], plan: Pruning) -> StateError:
 def carry_out(
     place: Place, record: Record, inventory: Inventory, rows: Sequence[Row], plan: Pruning, *, acknowledge: bool = False
 ) -> None:
-    """Delete the backups that go. They leave the inventory first, so that an interrupted run has lost none."""
+    """Delete the backups that the plan drops. They leave the inventory first, so an interrupted run does not report them lost."""
     is_needed = plan.going or (acknowledge and (inventory.find_vanished() or inventory.describe_loss()))
     with nullcontext() if is_needed else suppress(StateError):  # a key that may only read can find nothing to do
         inventory.renew(rows, plan.going, acknowledge=acknowledge)
@@ -132,7 +135,7 @@ def _is_applied(policy: Mapping[str, int], record: Record) -> bool:
 
 
 def _agree(record: Record, policy: Mapping[str, int], *, trust_import: bool) -> Record:
-    """Let runs without a person use the lowered or imported policy, by which a person has just pruned."""
+    """Return the state in which unattended runs may use the lowered or imported policy by which a user has just pruned."""
     if trust_import:
         record = without_imported_keep(record)
     return without_former_keep(record) if _is_applied(policy, record) else record
@@ -197,7 +200,7 @@ def plan_with_reading(
     forget: Sequence[str] = (),
     remember: bool,
 ) -> tuple[list[Row], Pruning]:
-    """Plan until every file that the plan relies on has been read: a size does not show a changed byte."""
+    """Plan the pruning repeatedly until every file that the plan relies on has been read: a size does not show a changed byte."""
     rows, lineages = read_catalogue(place, record.cluster, record)
     require_unambiguous(rows, lineages, place)
     record = lineages.update(record)
@@ -223,7 +226,7 @@ def plan_with_reading(
 
 
 def _judge_again(place: Place, row: Row, damaged: str, files: Mapping[str, int], found: Mapping[str, str]) -> Row:
-    """Judge a backup again if it has or relies on the damaged file."""
+    """Assess a backup again if it contains or relies on the `damaged` file."""
     if row.contents is None or all(file != damaged for file, *_ in list_files(row.contents)):
         return row
     judged = judge(place, row.contents, files, found, row.unread_files)
@@ -231,7 +234,7 @@ def _judge_again(place: Place, row: Row, damaged: str, files: Mapping[str, int],
 
 
 def _list_lost(rows: Sequence[Row], plan: Pruning) -> list[str]:
-    """List the volumes of which no copy stays; only `--forget` allows that."""
+    """List the volumes of which no volume backup would remain. Only `--forget` allows that."""
     copies, going = good_copies(rows), set(plan.going)
     staying = {stored.copy.volume for stored in copies if stored.manifest.name not in going}
     return sorted({stored.copy.id for stored in copies if stored.copy.volume not in staying})

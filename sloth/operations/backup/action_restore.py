@@ -1,4 +1,4 @@
-"""The work of `sloth backup restore`."""
+"""Implements `sloth backup restore`."""
 
 from __future__ import annotations
 
@@ -153,7 +153,7 @@ def _open_place(options: Options, loaded: Loaded, *, is_needed: bool) -> Place:
 def _announce(
     context: RunContext, request: Restoring, manifest: Manifest | None, flaws: Sequence[str], risks: Sequence[str], *, asks: bool
 ) -> None:
-    """Name the risks before the first change, in the question if there is one."""
+    """Show the risks before the first change: in the confirmation prompt if `asks` is set, or else as warnings."""
     if asks:
         _ask(context, request, manifest, [*flaws, *risks])
         return
@@ -162,7 +162,7 @@ def _announce(
 
 
 def _check_import(context: RunContext, *, going_on: bool) -> None:
-    """Warn of nodes that an imported record lacks."""
+    """Warn of nodes that an imported state lacks."""
     for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
         context.warn(text)
 
@@ -170,7 +170,7 @@ def _check_import(context: RunContext, *, going_on: bool) -> None:
 def _record_attempt(
     context: RunContext, request: Restoring, manifest: Manifest | None, younger: Sequence[str], live: Loss, *, undo: Revocations
 ) -> None:
-    """Record what the restore has found, and choose its version."""
+    """Record the restore attempt and its findings in the state, and choose the Kubernetes version."""
     track_api_address(context.options, context.record)
     record = with_machines_before(with_tried(context.record, request.name, younger), request.name)
     context.record = context.adapters.state.save(with_planned(with_claims_before(record, live.volumes), undo))
@@ -188,7 +188,7 @@ def _describe_result(
     *,
     kubeconfig: KubeconfigUpdate,
 ) -> Outcome:
-    """End with the result and at most one command. Only JSON repeats the warnings that were `told` before."""
+    """Build the outcome, which ends with the result and at most one command. Only JSON repeats the earlier warnings `told`."""
     warnings = (*kubeconfig.lines, *report.warnings, *aligned.notes, *aligned.differences)
     lines = [*report.lines, *warnings]
     step = report.hint or ("" if kubeconfig.is_current else MERGE)
@@ -214,7 +214,7 @@ def _refuse_two_sources(name: str, survivor: str) -> None:
 
 
 def _search_folders(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) -> list[Phase]:
-    """Return the phase that finds the claims' folders, unless the API has told all that matters."""
+    """Return the phase that finds the PVCs' directories, unless the API has already provided the necessary information."""
     trails, is_dry = volumes.list_trails(), volumes.context.options.dry_run is not None
     if volumes.manifest is None or (has_api and (is_dry or not trails)):
         return []
@@ -223,7 +223,7 @@ def _search_folders(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) ->
 
 
 def _rehearse(context: RunContext, place: Place, manifest: Manifest | None, request: Restoring, search: Sequence[Phase]) -> None:
-    """End a dry run: decrypt the backup, and rehearse the phases before the restore begins."""
+    """Finish a dry run: decrypt the backup, and simulate the phases that come before the restore."""
     with open_backup(context, place, manifest) if manifest else nullcontext() as found:
         if _version(context, manifest) != context.record.kubernetes_version:  # a dry run fetches nothing
             end_dry_run(context.options, f"{request.name} can be read. The nodes were not checked: they get another version.")
@@ -269,7 +269,7 @@ def _run_phases(
 
 
 def _refuse_separate_log(spec: ClusterSpec) -> None:
-    """Raise UsageError if etcd's log is outside the data that a restore replaces."""
+    """Raise UsageError if etcd's WAL is outside the data that a restore replaces."""
     folder = spec.kubernetes.args.get("etcd", {}).get("wal-dir")
     if folder:
         raise UsageError(
@@ -283,7 +283,7 @@ def _refuse_separate_log(spec: ClusterSpec) -> None:
 def _save_proof(
     context: RunContext, request: Restoring, manifest: Manifest | None, younger: list[str] | None, *, resumed: bool
 ) -> Proof:
-    """Record how long the restore took, and which backups it has passed over."""
+    """Record how long the restore took, and which newer backups it skipped."""
     proof = Proof(
         name=request.name,
         at=int(time.time()),
@@ -312,7 +312,7 @@ def _describe_state(context: RunContext, place: Place, manifest: Manifest | None
 
 
 def _plan(context: RunContext, manifest: Manifest | None, holder: str = "") -> Cluster:
-    """Plan the nodes under the names to which data belongs. One that was being replaced stays."""
+    """Plan the nodes under the names to which their data belongs. A node that was being replaced stays."""
     record = without_goal(context.record, holder)
     for kept in kept_volumes(record):
         record = record.with_node(kept.copy.node, leaving=False)
@@ -374,7 +374,7 @@ def _describe_version_change(context: RunContext, manifest: Manifest | None) -> 
 
 
 def _use(context: RunContext, manifest: Manifest | None, version: str) -> None:
-    """Give nodes the version for this backup. The record gets it when the restore starts."""
+    """Switch the run to the Kubernetes `version` for this backup. The state gets the version when the restore starts."""
     if version == context.record.kubernetes_version:
         return
     emit = context.adapters.emit
@@ -431,7 +431,7 @@ def _save_present(context: RunContext, place: Place) -> None:
 def restore_onto_new_machines(
     context: RunContext, request: Restoring, volumes: RestoreVolumes, *, after_data: Sequence[Phase]
 ) -> Cluster:
-    """Run the phases of a restore for a drill, on a cluster without machines. Nothing is written to the backups' place.
+    """Run a restore's phases for a drill, on a cluster without machines. Nothing is written to the backup location.
 
     `after_data` run as soon as the API serves the backup's objects.
     """

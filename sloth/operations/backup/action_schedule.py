@@ -1,4 +1,4 @@
-"""The work of `sloth backup schedule`."""
+"""Implements `sloth backup schedule`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _SCHEDULE = Command("backup", Gate(Kind.NOTHING), on_managed=NO_BACKUP, writes_b
 
 
 def print_policy(options: Options) -> Outcome:
-    """Give the policy for the key of the nodes. Raises SlothError."""
+    """Return the bucket access policy for the key that nodes use. Raises SlothError."""
     spec = known_spec(options).spec
     refuse_managed(spec, NO_BACKUP)
     policy = policy_for_nodes(spec)
@@ -31,7 +31,7 @@ def print_policy(options: Options) -> Outcome:
 
 
 def turn_on_versioning(options: Options) -> Outcome:
-    """Make the bucket keep what nodes overwrite. Raises SlothError."""
+    """Enable versioning, so that the bucket keeps the files that nodes overwrite. Raises SlothError."""
     spec = known_spec(options).spec
     refuse_managed(spec, NO_BACKUP)
     place = place_of(options, spec)

@@ -1,4 +1,4 @@
-"""The work of `sloth backup show`."""
+"""Implements `sloth backup show`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The work of `sloth backup show --objects`."""
+"""Implements `sloth backup show --objects`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from sloth.runtime.spec import known_spec
 
 @dataclass(frozen=True, kw_only=True)
 class Filter:
-    """Which objects are wanted. What is empty selects all."""
+    """Selects the objects to show. An empty field matches all objects."""
 
     namespace: str = ""
     kinds: Sequence[str] = ()
@@ -67,7 +67,7 @@ def show_objects(options: Options, name: str, wanted: Filter, *, show_secrets: b
 
 
 def _select(snapshot: Snapshot, wanted: Filter, backup: str) -> list[Key]:
-    """Raises UsageError if nothing matches: a misspelt name must not look like an empty backup."""
+    """Return the matching objects' keys. Raises UsageError if none match: a misspelt name must not look like an empty backup."""
     keys = [key for key in snapshot.keys if fnmatchcase(key.name, wanted.name or "*")]
     if wanted.namespace:
         keys = [key for key in keys if wanted.namespace == (key.name if key.kind == "namespaces" else key.namespace)]
@@ -83,7 +83,7 @@ def _select(snapshot: Snapshot, wanted: Filter, backup: str) -> list[Key]:
 
 
 def _hide_secrets(item: Object) -> Object:
-    """Also drop kubectl's copy of the object, in which values are not where they are looked for."""
+    """Redact an object's secrets, and drop kubectl's last-applied annotation, in which redaction would miss the values."""
     meta = item["metadata"]
     if LAST_APPLIED in meta.get("annotations", {}):
         meta = {**meta, "annotations": {key: value for key, value in meta["annotations"].items() if key != LAST_APPLIED}}

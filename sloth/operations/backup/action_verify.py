@@ -1,4 +1,4 @@
-"""The work of `sloth backup verify`."""
+"""Implements `sloth backup verify`."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _list_newest_copies(context: RunContext, place: Place) -> list[StoredCopy]:
 
 
 def _choose(context: RunContext, place: Place, name: str) -> Manifest:
-    """Choose as a restore does, but pass over no damaged backup: a second `verify` must not succeed with an older one."""
+    """Choose a backup as a restore does, but skip no damaged backup: a second `verify` must not succeed with an older backup."""
     cluster = context.loaded.spec.name
     if name or manifests_in(place.names(), cluster):
         row = find_row(place, cluster, context.record, name)
@@ -104,7 +104,7 @@ def _check_files(context: RunContext, place: Place, manifest: Manifest) -> list[
 
 @contextmanager
 def _noting(place: Place, file: str, failures: list[SlothError]) -> Iterator[None]:
-    """Note whether the block finds the file damaged, and go on."""
+    """Record whether the block finds `file` damaged. A damage error is added to `failures` instead of being raised."""
     try:
         yield
     except KubernetesError as error:

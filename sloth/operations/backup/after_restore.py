@@ -1,4 +1,4 @@
-"""When data and members are back: brings the nodes in line with the spec, and records what of it was applied."""
+"""Brings the nodes in line with the spec after data and members are restored, and records which parts were applied."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Aligned:
 
 
 def align_with_spec(context: RunContext, cluster: Cluster) -> Aligned:
-    """Run the later phases of `up`, and compare the addons. A failure is returned, because claims still wait for their data."""
+    """Run the later phases of `up`, and compare the addons. A failure is returned, because PVCs still wait for their data."""
     forget = ForgetLostNodes(context.tools.login_for)
     cluster = replace(cluster, record=context.record, changed=frozenset(), fresh=frozenset())
     failure = None
@@ -52,7 +52,7 @@ def align_with_spec(context: RunContext, cluster: Cluster) -> Aligned:
 
 
 def _leave_to_up(failure: SlothError | ManyErrors) -> SlothError | ManyErrors:
-    """Correct the hints that would restore the data once more. Raises the failure if it is an interruption."""
+    """Replace hints that would repeat the restore with `sloth up`. Raises `failure` if it is an interruption."""
     errors = flat([failure])
     if any(isinstance(error, Interrupted) for error in errors):
         raise failure
@@ -63,7 +63,10 @@ def _leave_to_up(failure: SlothError | ManyErrors) -> SlothError | ManyErrors:
 
 
 def _compare_addons(context: RunContext) -> list[str]:
-    """Name the addons that differ from the spec. The data is back even if a chart's server or a webhook does not answer."""
+    """Describe the addons that differ from the spec.
+
+    A failure only gives a note: the data is restored even if a chart's server or a webhook does not respond.
+    """
     if not (context.loaded.spec.addons or context.record.addons):
         return []
     try:
@@ -77,7 +80,7 @@ def _compare_addons(context: RunContext) -> list[str]:
 
 
 def build_applied_spec(context: RunContext, unapplied: Collection[str] | None = None) -> Mapping[str, Any]:
-    """Return the spec's document, in which the `unapplied` addons are as recorded. By default, all enabled ones are."""
+    """Return the spec's document, with the `unapplied` addons as in the state. By default, all enabled addons are unapplied."""
     whole, recorded = context.loaded.raw, context.record.document
     if unapplied is None:
         unapplied = [each.name for each in context.loaded.spec.addons if each.enabled]

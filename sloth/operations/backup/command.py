@@ -1,4 +1,4 @@
-"""`sloth backup`: encrypted backups of the control plane, and restores. One module for each verb."""
+"""`sloth backup`: encrypted backups of the control plane, and restores. Each subcommand has its own module."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sloth.operations.backup import (
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs, in the order of `sloth backup --help`."""
+    """Register the subcommands, in the order of `sloth backup --help`."""
     checking = (command_list, command_show, command_verify, command_drill)
     for module in (command_create, *checking, command_restore, command_schedule, command_prune):
         module.register(group)

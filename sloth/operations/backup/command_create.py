@@ -1,4 +1,4 @@
-"""`sloth backup create`: an encrypted backup, made on a control-plane node and brought to its place."""
+"""`sloth backup create`: create an encrypted backup on a control-plane node, and store it at the backup location."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Container = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "create")
     def create(

@@ -24,7 +24,7 @@ Timeout = Annotated[float, Duration("--timeout", help="Wait this long for the wo
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "drill")
     def drill(

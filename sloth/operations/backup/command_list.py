@@ -1,4 +1,4 @@
-"""`sloth backup list`: the backups at their place, usable or not."""
+"""`sloth backup list`: list the backups at the backup location, whether they are usable or not."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Ranges = Annotated[bool, typer.Option("--ranges", help="List the times to which 
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "list")
     def list_(options: Options, *, ranges: Ranges = False) -> Outcome:

@@ -23,7 +23,7 @@ DryRun = Annotated[bool, dry_run_flag("Show what would be deleted.")]
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "prune")
     def prune(

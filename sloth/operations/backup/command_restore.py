@@ -1,4 +1,4 @@
-"""`sloth backup restore`: put the data of a backup, or of one surviving control-plane node, back."""
+"""`sloth backup restore`: restore the data of a backup, or of one surviving control-plane node."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ Overwrite = Annotated[bool, typer.Option("--overwrite", help="With --namespace: 
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "restore")
     def restore(
@@ -62,7 +62,10 @@ def register(group: typer.Typer) -> None:
 
 
 def _choose_namespace(names: list[str], survivor: str) -> str:
-    """Raises UsageError. An empty name, as of a variable that is not set, must never mean the whole cluster."""
+    """Return the one namespace to restore.
+
+    Raises UsageError: an empty name, as from an unset variable, must never mean the whole cluster.
+    """
     if len(names) != 1 or not names[0]:
         summary = "--namespace takes the name of one namespace" if names else "--overwrite needs --namespace"
         raise UsageError("usage/not-together", summary, hint="sloth backup restore --help")

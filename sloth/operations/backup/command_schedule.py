@@ -1,4 +1,4 @@
-"""`sloth backup schedule`: timers on control-plane nodes."""
+"""`sloth backup schedule`: install the backup timers on the control-plane nodes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ Yes = Annotated[bool, yes_flag("Has no effect, because the command asks nothing.
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "schedule")
     def schedule(

@@ -26,7 +26,7 @@ ShowSecrets = Annotated[bool, secrets_flag("Print the values of Secrets, too.")]
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "show")
     def show(

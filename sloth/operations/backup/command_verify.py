@@ -15,7 +15,7 @@ Name = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(group, "verify")
     def verify(options: Options, name: Name = "") -> Outcome:

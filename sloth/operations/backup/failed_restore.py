@@ -1,4 +1,4 @@
-"""Returns to the old data when a restore fails, and tells in the error which data the cluster has."""
+"""Rolls back to the old data when a restore fails, and states in the error which data the cluster has."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def rolled_back_on_failure(context: RunContext, request: Restoring) -> Iterator[
 
 
 def _roll_back(context: RunContext, command: str, earlier: WayBack | None) -> list[str]:
-    """Return to the old data if there is any. The result says what the cluster has now."""
+    """Roll back to the old data, if there is any. Return notes that say which data the cluster has now."""
     context.record = context.adapters.state.load() or context.record
     if not unfinished_restore(context.record):
         return []

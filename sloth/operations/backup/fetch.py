@@ -38,7 +38,10 @@ def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, 
 
 
 def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup, place: Place) -> None:
-    """The node has it only until its next backup. Raises SlothError."""
+    """Copy a backup's archive from its node to the backup location. The node keeps the archive only until its next backup.
+
+    Raises SlothError.
+    """
     from sloth.ssh.download import fetch
 
     manifest = check_created(context, made, place)
@@ -53,7 +56,7 @@ def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup,
 
 
 def store_manifest(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
-    """From now on the backup exists. Raises SlothError."""
+    """Seal and store the manifest, after which the backup exists. Raises SlothError."""
     manifest = check_created(context, made, place)
     keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
     sealed = replace(made, manifest=seal_manifest(made.manifest, made.name, keys))
@@ -62,7 +65,7 @@ def store_manifest(context: RunContext, made: CreatedBackup, place: Place) -> Ma
 
 
 def note_stored(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
-    """Pin the manifest of a backup that is at its place, and record it as the last one. Raises SlothError."""
+    """Pin the manifest of a backup that is at the backup location, and record the backup as the latest. Raises SlothError."""
     manifest = check_created(context, made, place)
     pin(place, manifest, made.manifest)
     context.record = context.adapters.state.save(

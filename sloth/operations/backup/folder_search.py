@@ -1,4 +1,4 @@
-"""Finds the folders that claims use without asking the API: by the nodes' marks, their names, and their last writes."""
+"""Finds the directories that PVCs use without asking the API: by the nodes' markers, by name, and by last write."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _TURNS = 8  # restores of one copy into new volumes, while the earlier ones stil
 
 @dataclass(frozen=True, order=True)
 class Folder:
-    """A folder with content."""
+    """A directory with content on a node."""
 
     node: str
     path: str
@@ -43,7 +43,7 @@ class Folder:
 
 @dataclass(frozen=True)
 class Trail:
-    """Where the data of a claim can be, if it is not where `copy` was made."""
+    """The paths at which a PVC's data can be, if the data is no longer where the volume backup `copy` was made."""
 
     copy: VolumeCopy
     names: Collection[str]  # paths without the ending that a move gives them
@@ -61,7 +61,7 @@ class Trail:
         return bool(separator) and self.leads_to(Folder(folder.node, former))
 
     def has_left(self, folder: Folder, others: Collection[Folder]) -> bool:
-        """Tell whether the name of another folder says that the claim has moved away from this one."""
+        """Return whether the name of one of the `others` shows that the PVC has moved away from `folder`."""
         name, source = split_moved_folder(folder.path)
         if not source:
             return any(other.path.startswith(f"{name}.from-") for other in (*others, self.origin))
@@ -70,7 +70,10 @@ class Trail:
 
 
 def list_trails(expected: Sequence[VolumeCopy], copies: Sequence[VolumeCopy]) -> list[Trail]:
-    """List each claim's trail. The restore takes the `expected` copies; `copies` are those of all backups, newest first."""
+    """List the possible paths of each PVC.
+
+    The restore uses the `expected` volume backups; `copies` are those of all backups, newest first.
+    """
     trails = []
     for claim, copy in {each.claim: each for each in (*copies, *expected) if each.claim}.items():
         own = [each for each in copies if each.claim == claim]
@@ -86,7 +89,7 @@ def list_trails(expected: Sequence[VolumeCopy], copies: Sequence[VolumeCopy]) ->
 
 @dataclass(frozen=True, kw_only=True)
 class _Survey:
-    """What the nodes and the record tell of folders."""
+    """What the nodes and the state report about volume directories."""
 
     disks: Mapping[str, Disk]
     folders: set[Folder]
@@ -97,18 +100,18 @@ class _Survey:
     surviving: set[str]  # nodes that answer, and have their former disk
 
     def list_candidates(self, trail: Trail) -> set[Folder]:
-        """List the folders that a claim may use. A mark counts more than a name."""
+        """List the directories that a PVC may be using. A marker takes precedence over a name."""
         named = {each for each in self.folders if trail.leads_to(each) and (each not in self.marks or each == trail.origin)}
         return named | {each for each, mark in self.marks.items() if mark.claim == trail.copy.claim}
 
     def find_marked(self, claim: str) -> Folder | None:
-        """Return the folder that the claim has got last."""
+        """Return the directory that was last marked for the PVC."""
         return max((each for each, mark in self.marks.items() if mark.claim == claim), key=self.marks.__getitem__, default=None)
 
 
 @dataclass
 class FindLiveFolders:
-    """Note the folder that each claim uses, before the restore changes any data. What the API has said counts more."""
+    """A phase that records the directory of each PVC before the restore changes any data. The API's answer takes precedence."""
 
     trails: Sequence[Trail]
     taken: int  # Unix seconds, of the snapshot
@@ -119,7 +122,7 @@ class FindLiveFolders:
     title: str = "Find the directories of PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError if a claim may get older data than a node has."""
+        """Find and record the directories. Raises KubernetesError if a PVC may get older data than a node has."""
         settled = {volume.claim for volume in list_claims_before(cluster.record)} if self.has_api else set()
         trails = [trail for trail in self.trails if trail.copy.claim not in settled]
         if self.has_api and not trails:
@@ -153,14 +156,14 @@ class FindLiveFolders:
         return any(trail.leads_to(folder) for trail in self.trails)
 
     def _list_unexplained(self, survey: _Survey) -> Generator[Order, Any, list[Folder]]:
-        """List the folders of no known claim that were written since the snapshot. Earlier releases adopted without a mark."""
+        """List the directories of no known PVC that changed after the snapshot. Earlier releases adopted without a marker."""
         unknown = [each for each in survey.folders if each not in survey.marks and not self._has_trail(each)]
         folders = [each for each in unknown if not each.path.endswith(_NO_VOLUMES)]
         answers = yield from _ask_about(folders, partial(_ask_for_write_since, self.taken))
         return sorted(each for each, answer in answers.items() if answer.out or answer.exit)
 
     def _choose(self, trail: Trail, own: set[Folder], written: Mapping[Folder, float], survey: _Survey) -> Folder | None:
-        """Return the folder that was written last; None if the claim has none with newer data than its copy."""
+        """Return the PVC's most recently written directory, or None if no directory has newer data than the volume backup."""
         if own <= {trail.origin}:
             return next(iter(own), None)
         marked, strays = survey.find_marked(trail.copy.claim), survey.strays
@@ -179,13 +182,13 @@ class FindLiveFolders:
         return max(set(fresh) - left, key=lambda each: (written[each], each == trail.origin), default=None)
 
     def _doubt_shared(self, trail: Trail, live: Folder | None) -> None:
-        """Name the claim that has the folder in the backup. Two claims never get one folder."""
+        """Add a doubt if the backup gives the directory `live` to another PVC. Two PVCs never get the same directory."""
         for other in self.trails:
             if other.is_expected and other.origin == live != trail.origin:
                 self.doubts.append(f"{trail.copy.title} has {live}, which goes back to {other.copy.title}")
 
     def _doubt_elsewhere(self, trail: Trail, live: Folder | None, survey: _Survey, unexplained: Sequence[Folder]) -> None:
-        """Name the places that may have the data of a claim which is not known to be anywhere else."""
+        """Add a doubt for each node or directory that may have the data of a PVC whose location is not known."""
         origin = trail.origin
         home = live or _find_unseen_home(trail, survey.disks, survey.unread)
         if home and home not in survey.strays:
@@ -218,7 +221,7 @@ class FindLiveFolders:
 
 
 def _describe_blind_spots(survey: _Survey, unexplained: Sequence[Folder], *, has_volumes: bool) -> list[str]:
-    """Name where a claim may have newer data, although nothing says so. Claims without a copy look the same."""
+    """Return warnings about where a PVC may have newer data without any sign of it. PVCs without a backup look the same."""
     setback = "since the backup goes back to its earlier directory"
     lines = []
     if unexplained:
@@ -230,7 +233,7 @@ def _describe_blind_spots(survey: _Survey, unexplained: Sequence[Folder], *, has
 
 
 def _find_unseen_home(trail: Trail, disks: Mapping[str, Disk], unread: Collection[str]) -> Folder | None:
-    """Return the copy's folder if it is merely empty, or its node is away."""
+    """Return the directory from which the volume was backed up, if that directory is merely empty or its node is unreachable."""
     origin = trail.origin
     is_empty = origin.node in disks and origin.path in disks[origin.node].empty
     return origin if is_empty or origin.node in unread else None
@@ -241,7 +244,7 @@ def _is_created(path: str) -> bool:
 
 
 def _describe(trail: Trail, live: Folder) -> Volume:
-    """A folder of another name belongs to a volume that a restore has created for the claim."""
+    """Return the volume for the directory `live`. A directory with another name belongs to a volume that a restore created."""
     volume = replace(trail.copy.as_volume(), nodes=(live.node,), path=live.path)
     name = split_moved_folder(live.path)[0]
     if name == split_moved_folder(trail.copy.path)[0]:
@@ -255,7 +258,10 @@ def _describe_marked(claim: str, live: Folder) -> Volume:
 
 
 def _survey_nodes(cluster: Cluster, trails: Sequence[Trail], taken: int) -> Generator[Order, Any, _Survey]:
-    """Ask the nodes. A mark from before the snapshot is left out: the snapshot knows what became of that claim."""
+    """Collect the nodes' directories and markers.
+
+    Markers from before the snapshot are ignored: the snapshot knows what became of those PVCs.
+    """
     disks = yield from _read_disks(cluster, trails)
     marks = {Folder(node, path): mark for node, disk in disks.items() for path, mark in read_marks(disk).items()}
     staying = {lease.name for lease in cluster.plan.leases}
@@ -281,7 +287,7 @@ def _read_disks(cluster: Cluster, trails: Sequence[Trail]) -> Generator[Order, A
 
 
 def _read_last_writes(folders: Collection[Folder]) -> Generator[Order, Any, dict[Folder, float]]:
-    """Return the Unix time of the last change in each folder. Unpacking a copy keeps the times of its files."""
+    """Return the Unix time of the last change in each directory. Unpacking a volume backup keeps the times of its files."""
     answers = yield from _ask_about(folders, _ask_for_last_write)
     return {each: float(answer.out) for each, answer in answers.items()}
 
@@ -296,7 +302,10 @@ def _ask_about(folders: Collection[Folder], ask: Callable[[str], Ask]) -> Genera
 
 
 def _ask_for_write_since(moment: int, path: str) -> Ask:
-    """Prints something if the folder has changed since. It gives up on a huge one, which must not hold up the restore."""
+    """Return a step that prints something if the directory has changed since `moment`.
+
+    The step gives up on a huge directory, so as not to delay the restore.
+    """
     run = join(["timeout", "20", "find", f"{path}/.", "-newermt", f"@{moment}", "-printf", "yes", "-quit"])
     return Ask(title=f"inspect {path}", run=run, check=False, timeout=60.0)
 

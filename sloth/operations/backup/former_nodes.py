@@ -1,4 +1,4 @@
-"""The nodes that the record has and the spec of a restore lacks. The restored cluster goes on without them."""
+"""Handles the nodes that are in the state but not in the spec of a restore. The restored cluster continues without them."""
 
 from __future__ import annotations
 
@@ -20,14 +20,17 @@ from sloth.phases.tailnet import name_deleted_devices
 
 
 def describe_former_nodes(cluster: Cluster) -> list[str]:
-    """Return the sentence that announces them, if there are any."""
+    """Return a warning that names the nodes which the restored cluster will lack, if there are any."""
     names = ", ".join(sorted(lease.name for lease in cluster.plan.remove))
     return [f"the restored cluster goes on without {names}: sloth forgets what is gone, and deletes no machine"] if names else []
 
 
 @dataclass
 class ForgetLostNodes:
-    """Drop those from the record of which nothing is left. The others wait for `up`, which asks before it deletes data."""
+    """A phase that drops former nodes from the state if nothing is left of them.
+
+    Other former nodes wait for `up`, which asks before it deletes data.
+    """
 
     login_for: LoginFor
     kept: list[str] = field(default_factory=list)  # sentences for the result
@@ -35,7 +38,7 @@ class ForgetLostNodes:
     title: str = "Forget lost nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Keep a node in every doubt: its cloud may be what has failed."""
+        """Forget the lost nodes. If in doubt, keep a node, because its cloud may be what has failed."""
         lost = []
         for lease in cluster.plan.remove:
             try:
@@ -70,7 +73,7 @@ class ForgetLostNodes:
         return "Longhorn still knows it" if has_longhorn else ""
 
     def _answers(self, lease: Lease, cluster: Cluster) -> Generator[Order, Any, bool]:
-        """Tell whether the same host is still at its address. The mesh no longer leads to it. Raises SlothError."""
+        """Return whether the same host is still at its address. The mesh no longer reaches that host. Raises SlothError."""
         if not cluster.record.node(lease.name).host.get("address"):
             return False
         node = Node(lease=lease, machine=recall_machine(lease, cluster.record))

@@ -1,4 +1,4 @@
-"""Keeps claims on the folders that they use when a restore of the cluster turns their PersistentVolumes back."""
+"""Keeps PVCs on their current directories when a restore of the cluster reverts their PersistentVolumes."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _EARLIER_DATA = "goes back to the earlier one's data"
 
 
 def find_live_claims(context: RunContext, manifest: Manifest | None) -> Loss:
-    """Ask where the claims are before a restore: they may have moved since the backup."""
+    """Find where the PVCs are before a restore, because they may have moved since the backup."""
     if manifest is None or not any(known.joined for known in context.record.nodes.values()):
         return Loss()
     found = find_loss(context, [lease.name for lease in context.record.leases], strays=False, rebuilds=False)
@@ -39,7 +39,7 @@ def find_live_claims(context: RunContext, manifest: Manifest | None) -> Loss:
 
 
 def describe_setbacks(live: Loss, manifest: Manifest | None, cluster: Cluster) -> list[str]:
-    """Name the claims that the restore gives older data than a node has."""
+    """Return a warning for each PVC to which the restore gives older data than a node has."""
     if manifest is None:
         return []
     if live.error and manifest.volumes:
@@ -79,7 +79,7 @@ def is_continued(old: Volume, live: Volume, cluster: Cluster) -> bool:
 
 @dataclass
 class KeepLiveFolders:
-    """Point restored volumes to the folders that their claims had before the restore. Can be repeated."""
+    """A phase that points restored volumes to the directories that their PVCs had before the restore. Can be repeated."""
 
     distribution: Distribution
     kept: list[Volume] = field(default_factory=list)
@@ -87,7 +87,7 @@ class KeepLiveFolders:
     title: str = "Keep the directories of moved PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """A failure does not undo the restore: a webhook that is not up yet may refuse the change."""
+        """Repoint the volumes. A failure does not undo the restore: a webhook that is not up yet may refuse the change."""
         self.problem = ""
         try:
             return (yield from self._keep(cluster)) if list_claims_before(cluster.record) else cluster

@@ -1,4 +1,4 @@
-"""Guards Longhorn's volumes in a restore, which sets back the list of their replicas, but not the data on the disks.
+"""Protects Longhorn's volumes during a restore, which reverts the list of their replicas, but not the data on the disks.
 
 Source: longhorn.io, "Restore to a cluster contains data using Rancher snapshot". Without the revision counter, which is off by
 default, Longhorn cannot tell that a replica is out of date.
@@ -30,7 +30,7 @@ _UNKNOWN = "Longhorn's replicas cannot be listed: one that has failed since the 
 
 
 def check_longhorn(context: RunContext, manifest: Manifest | None, *, has_api: bool, allowed: bool) -> list[str]:
-    """Return the sentences for the restore's question. Raises KubernetesError for endangered volumes, unless `allowed`."""
+    """Return Longhorn warnings for the restore's prompt. Raises KubernetesError for endangered volumes, unless `allowed`."""
     in_spec = any(entry.name == ADDON and entry.enabled for entry in context.loaded.spec.addons)
     if manifest is None or not (in_spec or ADDON in context.record.addons):
         return []
@@ -70,7 +70,7 @@ class _ListDangers:
 
 
 def list_dangers(taken: int, client: Client, _say: object = None) -> list[str]:
-    """Name the volumes that Longhorn's objects of that time, in Unix seconds, describe wrongly. Raises ApiError."""
+    """Describe each volume whose replicas differ from Longhorn's objects at the Unix time `taken`. Raises ApiError."""
 
     def is_later(moment: str) -> bool:
         return bool(moment) and datetime.fromisoformat(moment).timestamp() > taken

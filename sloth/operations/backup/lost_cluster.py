@@ -28,7 +28,7 @@ from sloth.runtime.spec import load
 
 
 def load_newest(options: Options, loaded: Loaded, backup: str, *, yes: bool, allow_data_loss: bool) -> Loaded:
-    """Return the spec after this computer has taken missing keys, a newer state and its files. Raises SlothError."""
+    """Fetch missing keys, a newer state and its files to this computer, then return the spec. Raises SlothError."""
     fetch_missing_keys(options, loaded, backup, allowed=allow_data_loss)
     takeover = find_takeover(options, loaded, backup, allowed=allow_data_loss)
     if takeover is None:
@@ -82,7 +82,7 @@ def _is_data_gone(found: Comparison) -> bool:
 
 
 def log_in_to_remains(context: RunContext) -> Comparison | None:
-    """Find what is left of the cluster. Raises the errors of the spec's hosts that show another key, as a restore would."""
+    """Find what is left of the cluster. Raises the error of any host of the spec with another host key, as a restore would."""
     found = _find_remains(context)
     if found:
         wanted = {lease.name for lease in plan(found.cluster.spec, found.cluster.record).leases}
@@ -100,7 +100,7 @@ def has_only_empty_machines(found: Comparison | None) -> bool:
 
 
 def check_second_cluster(context: RunContext, found: Comparison | None, *, allowed: bool) -> list[str]:
-    """Raise StateError if the control plane seems to have moved to nodes that the record lacks; if `allowed`, say so."""
+    """Raise StateError if the control plane seems to have moved to nodes that the state lacks. If `allowed`, return a warning."""
     if found is None:
         return _describe_moved_hosts(context)
     if found.witnesses:
@@ -121,7 +121,7 @@ def check_second_cluster(context: RunContext, found: Comparison | None, *, allow
 
 
 def _describe_moved_hosts(context: RunContext) -> list[str]:
-    """Name the former addresses of control-plane hosts: a restore stops nothing there."""
+    """Return a warning that names the former addresses of control-plane hosts, because a restore stops nothing there."""
     pools = [pool for pool in context.loaded.spec.pools if pool.role == "control-plane"]
     pairs = [(context.record.node(f"{pool.name}-{host.name}").host.get("address"), host) for pool in pools for host in pool.hosts]
     former = [address for address, host in pairs if address and host.address and address != host.address]
@@ -131,7 +131,7 @@ def _describe_moved_hosts(context: RunContext) -> list[str]:
 
 
 def _list_unknown_machines(found: Comparison) -> list[str]:
-    """List the cluster's machines that the record lacks, and that are of no pool of workers."""
+    """List the cluster's machines that the state lacks and that belong to no worker pool."""
     workers = {pool.name for pool in found.cluster.spec.pools if pool.role == "worker"}
     unknown = [name for name in found.machines if found.has_created_machine(name) and name not in found.view.names]
     return sorted(name for name in unknown if name.rpartition("-")[0] not in workers)

@@ -32,7 +32,7 @@ _TOKEN = "check"  # noqa: S105  a label of pods
 
 @dataclass
 class CheckMountedClaims:
-    """Sort those of `claims` whose volume is no folder of a node. Changes no data."""
+    """A phase that classifies the `claims` whose volume is not a directory on a node as lost or mounted. Changes no data."""
 
     distribution: Distribution
     claims: Collection[str]
@@ -45,7 +45,7 @@ class CheckMountedClaims:
     title: str = "Mount PVCs"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError."""
+        """Try to mount each PVC, and record the result. Raises SlothError."""
         namespaces = {claim.partition("/")[0] for claim in self.claims}
         objects = yield api_order("read the PVCs", None, cluster, partial(read_objects, namespaces), changes=False)
         mounter = Mounter(cluster, self.distribution)
@@ -69,7 +69,7 @@ class CheckMountedClaims:
         return cluster
 
     def _try_mount(self, mounter: Mounter, volume: Volume) -> Generator[Order, Any, str]:
-        """Return why it is not mounted, or "". The node is asked too: the backup's pods still say that they run."""
+        """Return why a volume cannot be mounted, or "". The node is also asked: the backup's pods still claim to be running."""
         problem = ""
         try:
             node, pod = yield from mounter.open(_TOKEN, volume.claim, seconds=_MOUNT_SECONDS)

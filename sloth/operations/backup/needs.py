@@ -1,4 +1,4 @@
-"""The needs that several backup commands share."""
+"""Declares the requirements that several backup commands share."""
 
 from sloth.managed.refusals import NO_BACKUP
 from sloth.model.command_needs import ALL_SECRETS, INDEPENDENT, Command, Gate, Kind

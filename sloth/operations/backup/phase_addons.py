@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class RecordRestoredAddons:
-    """Record those that the record lacks, so that `plan` names them and `sloth addons remove` knows them."""
+    """A phase that adds the restored addons to the state, so that `plan` names them and `sloth addons remove` knows them."""
 
     title: str = "Find restored addons"
 
@@ -42,7 +42,7 @@ class RecordRestoredAddons:
 
 @dataclass(frozen=True)
 class CompareRestoredAddons:
-    """End the hold on the addons that are as in the spec. Changes no object."""
+    """A phase that clears the rolled-back mark of the addons that match the spec. Changes no object."""
 
     fetcher: Fetcher
     title: str = "Compare addons with the spec"
@@ -89,7 +89,7 @@ def describe_differences(cluster: Cluster) -> list[str]:
 
 
 def _find_unrecorded(recorded: Collection[str], client: Client, _say: Say) -> dict[str, str]:
-    """Name -> version."""
+    """Return the name and version of each addon that is installed in the cluster but not `recorded`."""
     names = [each["metadata"]["name"] for each in client.list("configmaps", SPACE, labels="applyset.kubernetes.io/id")]
     return {
         name.removeprefix(PREFIX): next((each.note.why for each in client.manifests.history(name, SPACE)), "") or "unknown"

@@ -21,7 +21,7 @@ _SECONDS = 900.0
 
 @dataclass
 class CreatedBackup:
-    """Result of the phase for its caller."""
+    """A backup that has been created on a node. The phase fills in the fields for its caller."""
 
     node: str = ""
     name: str = ""

@@ -18,21 +18,21 @@ from sloth.phases.server import server_of
 
 
 class NewerRelease(KubernetesError):
-    """The control plane is down, and has a newer release than the record."""
+    """The control plane is down, and has a newer release than the state says."""
 
     release = ""
 
 
 @dataclass(frozen=True)
 class FitEtcdToData:
-    """Runs before nodes are prepared for a restore."""
+    """A phase that chooses an etcd that can open the data. It runs before the nodes are prepared for a restore."""
 
     distribution: Distribution
     manifest: Manifest | None  # None = the data of a surviving node
     title: str = "Version of etcd"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError `backup/etcd-version`, KubernetesError `upgrade/newer-node`."""
+        """Choose and fetch etcd. Raises UsageError `backup/etcd-version`, KubernetesError `upgrade/newer-node`."""
         written_by = etcd_version(self.manifest.etcd) if self.manifest else ""
         delivered = delivered_etcd(cluster.delivery)
         if delivered:
@@ -69,7 +69,7 @@ class FitEtcdToData:
         return cluster
 
     def _bundled(self, version: str) -> str:
-        """Return the etcd in a listed release. Of others it is unknown; their backups are judged by Kubernetes' version."""
+        """Return the etcd version of a listed release, or "": backups of other releases are checked by Kubernetes version."""
         return needed_etcd(self.distribution.needs(version)) if version in self.distribution.versions() else ""
 
     def _hint(self, manifest: Manifest, cluster: Cluster) -> str:
@@ -84,14 +84,14 @@ class FitEtcdToData:
 
 @dataclass(frozen=True)
 class CheckSnapshotVersion:
-    """Runs before a verification, so that a snapshot which is only too new does not count as damaged."""
+    """A phase that checks etcd's version before a verification, so that a snapshot that is just too new is not called damaged."""
 
     distribution: Distribution
     manifest: Manifest
     title: str = "Version of etcd"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError `backup/etcd-version`."""
+        """Check that the node's etcd can open the snapshot. Raises UsageError `backup/etcd-version`."""
         if needed_etcd(self.distribution.needs(cluster.version)):
             server = server_of(cluster)
             answers = yield Each(title=self.title, scripts={server.name: _read_tool_version()})

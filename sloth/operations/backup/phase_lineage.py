@@ -40,7 +40,7 @@ class MarkData:
     title: str = "Mark the restored data"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Best effort, so that timers that fire during the restore know it. `BeginLineage` insists."""
+        """Try to write the ID, so that timers that fire during the restore know the lineage. `BeginLineage` requires success."""
         yield from _put_key(self.distribution, cluster, required=False)
         if restore := unfinished_restore(cluster.record):  # the data may be older than a rotation; `update_keys` insists
             yield from publish_replaced(cluster.node(restore.node), cluster, self.distribution)
@@ -49,7 +49,7 @@ class MarkData:
 
 @dataclass(frozen=True)
 class BeginLineage:
-    """End the earlier lineages. Runs when the restore can no longer be undone."""
+    """A phase that starts the restore's lineage and ends the earlier lineages, once the restore can no longer be undone."""
 
     distribution: Distribution
     earlier: Lineages
@@ -90,7 +90,7 @@ def noting_lineage(context: RunContext, place: Place, request: Restoring) -> Ite
 
 
 def publish_lineage(place: Place, record: Record, warn: Callable[[str], None]) -> None:
-    """Store the note of the last restore at the place, where older exports of the record find it. A failure is a warning."""
+    """Store the last restore's lineage at the backup location, where older exports of the state find it. A failure only warns."""
     if recorded_lineage(record) is None:
         return
     try:

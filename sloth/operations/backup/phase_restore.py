@@ -50,7 +50,7 @@ class AdoptSecretKeys:
     title: str = "Keys of the backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """A cluster with data keeps its keys until that data is set aside."""
+        """Adopt the keys if the cluster is empty. A cluster with data keeps its keys until that data is moved aside."""
         is_empty = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
         if self.backup is None or cluster.record.encryption is not None or not is_empty:
             return cluster
@@ -65,7 +65,7 @@ class BeginRestore:
     title: str = "Begin the restore"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Continue an unfinished restore of the same backup."""
+        """Record a new restore, or continue an unfinished restore of the same backup."""
         now = unfinished_restore(cluster.record)
         record = cluster.record
         if not now or (now.name, now.survivor) != (self.restore.name, self.restore.survivor):
@@ -87,7 +87,7 @@ class RestoreData:
     title: str = "Restore the data"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Does nothing if the node has the note."""
+        """Restore the data, unless the node's marker file shows that this restore has already done so."""
         restore = unfinished_restore(cluster.record)
         assert restore is not None  # noqa: S101  Begin comes first
         first = cluster.node(restore.node)
@@ -145,7 +145,7 @@ class RejoinWorkers:
     title: str = "Rejoin workers"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Only workers that were members. One that the control plane does not trust is reset and joins again."""
+        """Rejoin the workers that were members. A worker that the control plane does not trust is reset and joins again."""
         workers = [node for node in cluster.workers if cluster.fact(node.name).get("kube.state") == "joined"]
         saves = require_backups(self.distribution)
         strangers = yield from self._strangers(workers, cluster)
@@ -177,13 +177,13 @@ class RejoinWorkers:
 
 @dataclass(frozen=True)
 class FinishRestore:
-    """Mark the restore as finished, and end the goal of earlier runs."""
+    """A phase that marks the restore as finished, and ends the pending change of earlier runs."""
 
     document: Mapping[str, Any] | None = None  # the spec, if more of it is to be applied: `up` can finish that
     title: str = "Finish the restore"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Runs last, when every node is Ready."""
+        """Update the state. Runs last, when every node is Ready."""
         goal = Goal(commands=("up",), document=self.document) if self.document else None
         restore = unfinished_restore(cluster.record)
         holder = restore.node if restore else ""
@@ -195,7 +195,9 @@ class FinishRestore:
 
 
 def without_goal(record: Record, holder: str = "") -> Record:
-    """Give up what unfinished runs wanted. The spec alone then decides about the nodes that they were to remove or replace.
+    """Return the state without the pending change.
+
+    The spec alone then decides about the nodes that were to be removed or replaced.
 
     `holder` is the node that has the restored data. Its removal is given up too, as after an interrupted move.
     """
@@ -207,7 +209,7 @@ def without_goal(record: Record, holder: str = "") -> Record:
 
 
 def _read_secrets(distribution: Distribution, backup: DecryptedBackup, cluster: Cluster) -> PhaseRun:
-    """Save the backup's encryption keys in the record; they may be older than the current ones."""
+    """Save the backup's encryption keys in the state. They may be older than the current keys."""
     if not isinstance(distribution, KeepsSecretKeys):
         return cluster
     now = parse(cluster.record.encryption)
@@ -224,7 +226,7 @@ def _is_restored(restore: Restoring) -> Script[bool]:
 
 
 def _forget(distribution: Distribution, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
-    """Delete nodes from the restored data that no longer exist, without draining them. Silent workers stay."""
+    """Delete the nodes that no longer exist from the restored data, without draining them. Unreachable workers stay."""
     restore = unfinished_restore(cluster.record)
     if restore and isinstance(distribution, HasKubectl):
         names = [restore.node, *(node.name for node in workers), *cluster.silent_members]

@@ -1,4 +1,4 @@
-"""Phases: return to the old data after a failed restore, or give that up once the restored control plane is complete."""
+"""Phases: roll back to the old data after a failed restore, or drop that option once the restored control plane is complete."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ NOTE = f"{RUN}/restored"
 
 
 def find_way_back(cluster: Cluster, restore: Restoring) -> WayBack:
-    """Describe the inspected cluster. After an unfinished restore, the way still leads to the data before that one."""
+    """Return the rollback point of the inspected cluster. After an unfinished restore, that restore's rollback point stays."""
     record = cluster.record
     members = [node.name for node in cluster.nodes if cluster.fact(node.name).get("kube.state") == "joined"]
     return way_back(record) or WayBack(
@@ -40,20 +40,20 @@ def find_way_back(cluster: Cluster, restore: Restoring) -> WayBack:
 
 
 def save_way_back(cluster: Cluster, back: WayBack | None) -> PhaseRun:
-    """Save the way back in the record, or delete it."""
+    """Save the rollback point in the state, or delete the rollback point if `back` is None."""
     record = yield UpdateRecord(change=partial(with_way_back, back=back))
     return replace(cluster, record=record)
 
 
 def has_old_data(record: Record) -> bool:
-    """Tell whether the unfinished restore can return to a control plane."""
+    """Return whether the unfinished restore can roll back to an earlier control plane."""
     back = way_back(record)
     return back is not None and any(lease.role == "control-plane" and lease.name in back.members for lease in record.leases)
 
 
 @dataclass(frozen=True)
 class KeepRestored:
-    """Give up the way back. All control-plane nodes serve the restored data, and a return would undo what is written now."""
+    """A phase that drops the rollback point: all control-plane nodes serve the restored data, so a rollback would lose writes."""
 
     title: str = "Keep the restored data"
 
@@ -70,7 +70,10 @@ class RollBack:
     title: str = "Put the old data back"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError or ManyErrors. The restore stays unfinished until all control-plane nodes are started."""
+        """Roll back all nodes. Raises SlothError or ManyErrors.
+
+        The restore stays unfinished until all control-plane nodes are started.
+        """
         back = way_back(cluster.record)
         assert back is not None  # noqa: S101  the caller has asked `has_old_data`
         absent = list_absent(cluster.record, back.generation)
@@ -101,7 +104,7 @@ class RollBack:
         return replace(cluster, record=record)
 
     def _ask_holders(self, back: WayBack, cluster: Cluster) -> Generator[Order, Any, WayBack]:
-        """Stop before any change unless all nodes answer that may run the restored data."""
+        """Check whether the restored data was served. Fails before any change unless all nodes that may run that data respond."""
         _require_running(back.holders, cluster)
         scripts = {}
         for name in back.holders:
@@ -112,7 +115,7 @@ class RollBack:
         return replace(back, was_ahead=back.was_ahead or any(answer.ok for answer in answers.values()))
 
     def _await_api(self, back: WayBack, servers: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, list[Exception]]:
-        """Wait for a control plane that served before. Returns the failures if none of its nodes does now."""
+        """Wait for the API if the control plane was serving before. Return the failures if no node serves now."""
         if not back.was_serving:
             self.notes.append("the API did not respond before the restore, so sloth has not waited for it")
             return []

@@ -24,13 +24,13 @@ _WHEN = (
 
 @dataclass(frozen=True)
 class ReadTimers:
-    """Ask every control-plane node for its timer. Fails for one that lacks the folder of the backups."""
+    """A phase that reads the backup timer of every control-plane node. Fails for a node that lacks the backup directory."""
 
     seen: dict[str, dict[str, Any]] = field(default_factory=dict)  # node -> what its timer says
     title: str = "Read the timers"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Those that answer, in parallel."""
+        """Query the reachable control-plane nodes in parallel."""
         backup = cluster.spec.backup
         checks: list[Step] = [_MOUNTED] if backup.schedule and backup.to.startswith("file:") else []
         scripts = {node.name: _ask(checks) for node in cluster.answering_control_plane}

@@ -22,7 +22,7 @@ from sloth.runtime.context import run_context
 
 @dataclass
 class Sent:
-    """What nodes report: the words `NAME` and `NAME:DIGEST`."""
+    """The backups that nodes report as uploaded, each as `NAME` or `NAME:DIGEST`."""
 
     words: list[str] = field(default_factory=list)
     problem: str = ""  # why there may be more
@@ -30,7 +30,7 @@ class Sent:
 
 @dataclass(frozen=True)
 class ReadSent:
-    """Collect the words of those that answer."""
+    """A phase that collects the list of uploaded backups from each reachable control-plane node."""
 
     by_node: dict[str, list[str]] = field(default_factory=dict)
     title: str = "Read the lists of sent backups"
@@ -44,7 +44,10 @@ class ReadSent:
 
 
 def ask_for_sent(options: Options, loaded: Loaded, record: Record) -> Sent:
-    """Ask the nodes, if they upload to the spec's place. Takes no lock, and raises only Interrupted."""
+    """Ask the nodes which backups they uploaded, if they use the spec's backup location. Takes no lock.
+
+    Raises only Interrupted.
+    """
     schedule, to = installed_schedule(record)
     servers = {lease.name for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined}
     if not (schedule and to) or to != loaded.spec.backup.to or not servers:

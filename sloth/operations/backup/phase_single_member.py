@@ -18,7 +18,7 @@ from sloth.model.phase import Each, Order, PhaseRun
 
 @dataclass(frozen=True)
 class CountSurvivor:
-    """Asks only this node, because the others are lost. Unreadable parts are reported too."""
+    """A phase that reports etcd's quorum, and what is unreadable. It asks only the survivor, because the others are lost."""
 
     distribution: Distribution
     name: str  # of the node
@@ -26,7 +26,7 @@ class CountSurvivor:
     title: str = "Quorum guard"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Changes nothing. Raises KubernetesError `backup/majority-there` if etcd has quorum."""
+        """Report the quorum, and change nothing. Raises KubernetesError `backup/majority-there` if etcd has quorum."""
         if isinstance(self.distribution, HasEtcd):
             self.report((yield from self._count(self.distribution, cluster)))
         return cluster

@@ -30,14 +30,14 @@ class DecryptedBackup:
 
 @dataclass(frozen=True)
 class Verify:
-    """Revision, hash and number of keys of the restored etcd must match the manifest."""
+    """A phase that checks that the revision, hash and number of keys of the restored etcd match the manifest."""
 
     distribution: Distribution
     backup: DecryptedBackup
     title: str = "Verify the backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError `backup/not-the-same`."""
+        """Verify the backup on a control-plane node. Raises KubernetesError `backup/not-the-same`."""
         server = server_of(cluster)
         yield Each(title=self.title, scripts={server.name: self._script(server, cluster)})
         return cluster

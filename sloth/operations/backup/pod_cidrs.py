@@ -1,4 +1,4 @@
-"""Frees restored Nodes of the pod CIDRs that their names had at the backup. A node that was added again may have another."""
+"""Releases the pod CIDRs that restored Nodes had at the time of the backup. A node that was added again may have another CIDR."""
 
 from __future__ import annotations
 

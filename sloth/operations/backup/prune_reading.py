@@ -1,4 +1,4 @@
-"""Reads the files that `prune` relies on: copies of volumes on a node if one can fetch them, and the others here."""
+"""Checks the files that `prune` relies on for damage: volume backups on a node if one can fetch them, other files locally."""
 
 from __future__ import annotations
 

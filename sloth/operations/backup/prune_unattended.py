@@ -1,4 +1,4 @@
-"""Pruning without a person, for timers and pipelines. It stops at every doubt that `sloth backup prune` only names."""
+"""Prunes without a user, for timers and pipelines. It stops at every problem of which `sloth backup prune` only warns."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _NO_POLICY = "spec.backup.keep is not set, so every backup stays"
 
 
 def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False) -> Outcome:
-    """Delete what the agreed policy does not keep. Takes the lock only if there is something. Raises SlothError."""
+    """Delete the backups that the confirmed policy does not keep. Takes the lock only to delete. Raises SlothError."""
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
     place, state = place_of(options, spec), state_of(options, spec.name)

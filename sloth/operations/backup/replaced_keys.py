@@ -71,7 +71,7 @@ _EFFECTS = {
 def plan_revocations(
     context: RunContext, place: Place, manifest: Manifest | None, request: Restoring, *, has_api: bool
 ) -> Revocations:
-    """Find what the backup would make valid again. Raises StateError."""
+    """Find the replaced keys and revoked credentials that the backup would make valid again. Raises StateError."""
     if manifest is None:
         return Revocations()
     if (planned := find_planned(context.record)) and planned.restore == request.id:
@@ -111,7 +111,7 @@ def repeat_rotations(options: Options, record: Record) -> list[SlothError]:
 
 
 def _find_replaced(context: RunContext, place: Place, manifest: Manifest, *, has_api: bool) -> dict[str, str]:
-    """Map each kind of key that the backup brings back, or may bring back, to the words for that."""
+    """Map each kind of replaced key that the backup brings back, or may bring back, to a phrase for the warning."""
     record, distribution = context.record, context.tools.distribution
     files = find_key_files(require_backups(distribution).backup_paths())
     if not files:
@@ -136,7 +136,7 @@ def _find_replaced(context: RunContext, place: Place, manifest: Manifest, *, has
 
 
 def _find_kubeconfig_before(record: Record) -> Secret | None:
-    """Find the kubeconfig from before the restore: an unfinished one may have recorded the backup's already."""
+    """Return the kubeconfig from before the restore. An unfinished restore may already have recorded the backup's kubeconfig."""
     if not unfinished_restore(record):
         return record.kubeconfig
     back = way_back(record)
@@ -172,7 +172,7 @@ def _read_present(context: RunContext, files: Mapping[str, str]) -> Digests:
 
 @dataclass(frozen=True)
 class _ReadKeys:
-    """Ask a control-plane node for the digests of the keys that the record lacks."""
+    """A phase that asks a control-plane node for the digests of the keys that the state lacks."""
 
     files: Mapping[str, str]
     found: dict[str, set[str]] = field(default_factory=dict)

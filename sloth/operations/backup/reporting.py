@@ -1,4 +1,4 @@
-"""Reports how a backup ended to the sources of metrics: this machine's journal, and the control-plane nodes."""
+"""Reports how a backup ended to the sources of metrics: this machine's operation log, and the control-plane nodes."""
 
 from __future__ import annotations
 
@@ -23,22 +23,22 @@ from sloth.runtime.context import RunContext
 
 
 class _OpenRun:
-    """A journal in which a list of phases neither begins nor ends the run."""
+    """A wrapper of the operation log that keeps each list of phases from beginning or ending a run."""
 
     def __init__(self, journal: Recorder) -> None:
         self.before = journal.before
         self.after = journal.after
 
     def begin(self, verb: str) -> None:
-        """The run has begun already."""
+        """Do nothing, because the run has already begun."""
 
     def finish(self, outcome: str) -> None:
-        """The run goes on."""
+        """Do nothing, because the run continues."""
 
 
 @contextmanager
 def as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
-    """Journal the block as one run, transfers between phases included. Yields a list for failures that are not raised."""
+    """Log the block as one run, including the transfers between phases. Yields a list for failures that are not raised."""
     journal = context.adapters.journal
     failures: list[SlothError] = []
     outcome = KILLED
@@ -56,7 +56,7 @@ def as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
 
 
 def tell_nodes(context: RunContext, place: Place, silent: Mapping[str, Exception] | None = None) -> None:
-    """Give the state of the backups to nodes that report to the addon `monitoring`: they cannot read the place."""
+    """Send the status of the backups to nodes that report to the addon `monitoring`: they cannot read the backup location."""
     if ADDON not in context.record.addons:
         return
     try:
@@ -68,7 +68,7 @@ def tell_nodes(context: RunContext, place: Place, silent: Mapping[str, Exception
 
 
 def forget_bases(context: RunContext) -> None:
-    """Make the next copies full ones. Nodes cannot see that a base is damaged."""
+    """Make the next volume backups full backups. Nodes cannot see that an existing full backup is damaged."""
     forget = _TellNodes(Do(title="forget the previous full backups", run=f"rm -f {BASES}"), "Request new full backups")
     try:
         context.attempt([*connect_phases(context.tools), forget], context.cluster(as_recorded=True))
@@ -77,7 +77,7 @@ def forget_bases(context: RunContext) -> None:
 
 
 def write_judgement(rows: Sequence[Row]) -> str:
-    """Write lines of `good|bad SUBJECT UNIX-SECONDS`. The subject is a PersistentVolume, or `/` for a backup as a whole."""
+    """Return lines of `good|bad SUBJECT UNIX-SECONDS`. The subject is a PersistentVolume, or `/` for a backup as a whole."""
     rows = [row for row in rows if not row.superseded]
     newest = {stored.copy.volume: stored.copy.taken for stored in reversed(good_copies(rows))}
     newest["/"] = next((row.taken for row in rows if row.state == "whole"), 0)

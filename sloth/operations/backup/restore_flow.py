@@ -41,7 +41,7 @@ from sloth.phases.virtual_ip import VirtualIp
 
 
 def survivor(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:
-    """The quorum check before `backup restore --survivor`. Changes nothing and asks only that node."""
+    """Return the phases of the quorum check for `backup restore --survivor`. They change nothing, and ask only that node."""
     return [Survey(), Connect(tools.login_for, rotate=False), CountSurvivor(tools.distribution, name, report)]
 
 
@@ -100,7 +100,7 @@ def restore(
 
 
 def after_restore(tools: Tools, forget_lost: Phase) -> list[Phase]:
-    """List the rest of `up`. Links, the virtual IP and DNS depend on other systems, which must not hold up the data."""
+    """List the remaining phases of `up`. Links, the virtual IP and DNS depend on other systems, which must not delay the data."""
     return [
         forget_lost,
         ReadLinks(tools.read_link),
@@ -114,5 +114,5 @@ def after_restore(tools: Tools, forget_lost: Phase) -> list[Phase]:
 
 
 def restore_addons(tools: Tools) -> list[Phase]:
-    """After a restore: give the hosts what addons need, and leave the objects as the backup has them."""
+    """List the phases that give the hosts what addons need after a restore. The addons' objects stay as in the backup."""
     return [*inspect_phases(tools), RecordRestoredAddons(), AddonPackages(), CompareRestoredAddons(tools.fetcher)]

@@ -1,4 +1,4 @@
-"""Volumes in `backup restore`: puts them back where a node lacks their data, and names those that still have none."""
+"""Restores volumes in `backup restore` where a node lacks their data, and reports the volumes that still have no data."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class VolumeReport:
 
 @dataclass
 class RestoreVolumes:
-    """Put back the volumes that lack their folder, their files or their node. Data that a node still has is newer, and stays."""
+    """A phase that restores the volumes that lack their directory, files or node. Data still on a node is newer, and stays."""
 
     context: RunContext
     place: Place
@@ -68,7 +68,10 @@ class RestoreVolumes:
     title: str = "Restore volumes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Fill folders on their own nodes, before any pod can start. A damaged copy does not stop the restore."""
+        """Fill the directories on their own nodes, before any pod can start.
+
+        A damaged volume backup does not stop the restore.
+        """
         running = {node.name for node in cluster.nodes}
         live = list_claims_before(cluster.record)
         for copy in self._list_folders():
@@ -93,7 +96,7 @@ class RestoreVolumes:
         return list_trails(self._list_folders(), [each.copy for row in rows for each in row.copies if not each.copy.mounted])
 
     def list_mounted(self) -> list[str]:
-        """List the claims whose copies were read through their mounts."""
+        """List the PVCs that were backed up through their mounts."""
         return [copy.claim for copy in self._list_expected() if copy.mounted]
 
     def _list_folders(self) -> list[VolumeCopy]:
@@ -111,7 +114,7 @@ class RestoreVolumes:
         return replace(self._all_copies.until(self.manifest.name), follows_logs=self.follows_logs)
 
     def _list_expected(self) -> list[VolumeCopy]:
-        """List a copy of each volume that the snapshot is likely to have: nothing can read it yet.
+        """List a volume backup for each volume that the snapshot is likely to have. The snapshot itself cannot be read yet.
 
         These are the volumes of the backups back to the newest one that was to have all, with those that it missed.
         """
@@ -128,7 +131,7 @@ class RestoreVolumes:
         return list(copies.values())
 
     def report(self, cluster: Cluster, *, mounts: bool = True) -> VolumeReport:
-        """Restart the pods of refilled folders, and look at all volumes of the restored cluster.
+        """Restart the pods of refilled directories, and inspect all volumes of the restored cluster.
 
         Without `mounts`, no volume of a driver is touched.
         """
@@ -183,7 +186,7 @@ class RestoreVolumes:
         return self._add_mounted(VolumeReport(lines, warnings, without_data, advise(without_data)), check)
 
     def _add_mounted(self, report: VolumeReport, check: CheckMountedClaims) -> VolumeReport:
-        """Add the claims that keep their disks, and the command for those that may have none."""
+        """Add to the report the PVCs that keep their disks, and a restore command for the PVCs that may have no disk."""
         lines, warnings, hint = list(report.lines), list(report.warnings), report.hint
         for claim in check.mounted:
             if claim in check.emptied:
@@ -202,13 +205,13 @@ class RestoreVolumes:
         )
 
     def _advise(self, claim: str) -> str:
-        """Return the command that gives a claim the copy that belongs to this restore."""
+        """Return the command that restores a PVC from the volume backup that belongs to this restore."""
         good = self._copies.list_good() if self._copies else []
         backup = next((["--backup", found.backup] for found in good if found.copy.claim == claim), [])
         return join(["sloth", "volumes", "restore", claim, *backup])
 
     def _restore(self, copy: VolumeCopy, cluster: Cluster) -> Generator[Order, Any, None]:
-        """Fill the folder of this copy if it is missing or empty."""
+        """Fill the directory of the volume backup `copy` if the directory is missing or empty."""
         assert self._copies is not None  # noqa: S101  a survivor expects no copies
         answers = yield Each(title=f"find {copy.title}", scripts={copy.node: run_step(ask_for_folders([copy.path]))})
         disk = read_disk(answers[copy.node].out)
@@ -237,7 +240,7 @@ class RestoreVolumes:
             self.refilled.append(copy)
 
     def _forget_former_folders(self, views: Sequence[VolumeView]) -> None:
-        """Count no folder that its claim has left since the copy was made: the claim's own may still lack its data."""
+        """Ignore directories that their PVC has left since the backup: the PVC's current directory may still lack its data."""
         homes = {view.volume.id: (view.volume.nodes[0], view.volume.path) for view in views if view.volume.can_be_copied}
 
         def is_home(claim: str, node: str, path: str) -> bool:
@@ -248,7 +251,7 @@ class RestoreVolumes:
         self.present = [copy for copy in self.present if is_home(copy.id, copy.node, copy.path)]
 
     def _restore_others(self, views: Sequence[VolumeView], cluster: Cluster, lost_storage: Sequence[str]) -> bool:
-        """Restore the claims that only the restored API names, and those whose node is gone. Returns whether any was tried."""
+        """Restore the PVCs that only the restored API knows, and the PVCs whose node is gone. Return whether any was tried."""
         copies, tried = self._copies, {result.claim for result in self.results}
         if copies is None:
             return False
@@ -281,7 +284,7 @@ class RestoreVolumes:
             self.warnings += result.notes if is_other or any(copy.log for copy in own) else ()
 
     def _doubt_new_disk(self, view: VolumeView) -> VolumeView:
-        """Count a volume on new machines as empty: what it has by now, a pod has written since."""
+        """Count a volume on new machines as empty, because any data in it was written by a pod after the restore."""
         volume = view.volume
         if view.state not in ("present", "unchecked") or volume.is_stray:
             return view
@@ -299,7 +302,7 @@ class RestoreVolumes:
 
 
 def _describe_recreated(views: Sequence[VolumeView]) -> list[str]:
-    """Name the claims whose volume never got the data of their earlier one. Only the restored objects tell that."""
+    """Warn of each PVC whose volume never got the data of the PVC's earlier volume. Only the restored objects show that."""
     lines = []
     for view in views:
         if view.backup_with_missed_data and view.state != "empty":
@@ -309,7 +312,7 @@ def _describe_recreated(views: Sequence[VolumeView]) -> list[str]:
 
 
 def _describe_taken_folders(live: Sequence[Volume], views: Sequence[VolumeView]) -> list[str]:
-    """Name the claims whose folder from before the restore is now stray, or of another volume."""
+    """Warn of each PVC whose directory from before the restore now belongs to no PVC, or to another volume."""
     holders = {(view.volume.nodes, view.volume.path): view.volume for view in views}
     lines = []
     for volume in live:
@@ -325,7 +328,7 @@ def _describe_taken_folders(live: Sequence[Volume], views: Sequence[VolumeView])
 
 @dataclass(frozen=True)
 class _NameStopped:
-    """Warn of the workloads that another backup held at 0 while the snapshot was taken."""
+    """A phase that warns of the workloads that another backup had scaled to 0 when the snapshot was taken."""
 
     warnings: list[str]
     title: str = "Find stopped workloads"

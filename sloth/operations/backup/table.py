@@ -20,7 +20,7 @@ _BAD = ("failed", "partial", "damaged", "missing")
 
 
 def backups(data: dict[str, Any], options: Options, *, is_created: bool = True) -> None:
-    """One line per backup, and below them what is wrong."""
+    """Print one line per backup, followed by the backups' problems."""
     if not data["backups"]:
         other = f"; the last one was stored at {data['elsewhere']}" if "elsewhere" in data else ""
         state, command = ("", "sloth backup create") if is_created else ("not created yet; ", "sloth up")
@@ -103,7 +103,7 @@ def _print_lines(lines: list[str], options: Options) -> None:
 
 
 def timers(data: dict[str, Any], options: Options) -> None:
-    """One line per control-plane node."""
+    """Print the backup timer of each control-plane node."""
     if not data["schedule"]:
         stdout(options).print(f"{data['cluster']}: no backup schedule")
         return

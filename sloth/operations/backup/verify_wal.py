@@ -45,7 +45,7 @@ class _ReadReports:
 def verify_wal(
     context: RunContext, place: Place, copies: Sequence[StoredCopy], *, are_newest: bool
 ) -> tuple[list[str], list[KubernetesError]]:
-    """Check every batch that follows these backups. Returns a line for each intact archive, and an error for each other one."""
+    """Check every WAL batch after the backups `copies`. Return a line per intact archive, and an error per damaged archive."""
     bases = [stored for stored in copies if stored.copy.log]
     if not bases:
         return [], []

@@ -1,4 +1,4 @@
-"""The work of `sloth certs`."""
+"""Implements `sloth certs`."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def _declare_rotation(name: str) -> Command:
 
 
 def announce_restarts(options: Options, *, asks: bool) -> tuple[str, tuple[str, ...]]:
-    """Return the lines about the outage of `--ca`, and the workloads that need no restart. Without a question, warn instead."""
+    """Return the text about the outage of `--ca`, and the workloads that need no restart. Unless `asks`, warn instead."""
     with run_context(options, known_spec(options), _declare_rotation("ca"), lock=False) as context:
         prediction = PredictRestarts()
         failure = attempt_with_api(context, prediction)
@@ -113,7 +113,7 @@ def announce_restarts(options: Options, *, asks: bool) -> tuple[str, tuple[str, 
 
 
 def _announce_token_key(options: Options, *, asks: bool) -> None:
-    """Refuse before the question if the distribution cannot replace the key. Without a question, warn of the restarts."""
+    """Fail before the prompt if the distribution cannot replace the service account key. Unless `asks`, warn of the restarts."""
     with run_context(options, known_spec(options), _declare_rotation("service-account-key"), lock=False) as context:
         require_token_key_rotation(context.tools.distribution)
     if not asks:

@@ -1,4 +1,4 @@
-"""Creates certificate authorities, self-signed or signed by an old one, and the key for tokens of service accounts."""
+"""Creates certificate authorities, self-signed or signed by an old CA, and the key for tokens of service accounts."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ BACKDATED = datetime.timedelta(days=1)  # this clock may be ahead of the nodes',
 
 
 def make_authority(name: str) -> tuple[str, Secret]:
-    """Return certificate and key (ECDSA P-256) of an authority as PEM. Valid since yesterday."""
+    """Create a CA, and return its certificate and key (ECDSA P-256) as PEM. The certificate is valid from yesterday."""
     key = _key()
     return _pem(_signed(name, key)), _key_pem(key)
 
 
 def cross_sign(name: str, old: str, old_key: Secret) -> Authority:
-    """Return a root and an authority below it. The first certificate in `old` also signs the root, with its key.
+    """Create a root CA and a CA below it. The first certificate in `old` also signs the root, with `old_key`.
 
     `new` is the authority and its root; `old` is the same root signed by the old authority, followed by the old certificates.
     Components that trust either accept the signed certificates: the topology of docs.k3s.io, "k3s certificate", "Rotating
@@ -63,7 +63,7 @@ def _signed(
     by: Certificate | None = None,
     with_key: CertificateIssuerPrivateKeyTypes | None = None,
 ) -> Certificate:
-    """An authority's certificate, self-signed unless another authority is given."""
+    """Return a CA certificate, which is self-signed unless the issuer `by` is given."""
     from cryptography.hazmat.primitives.hashes import SHA256
     from cryptography.x509 import (
         AuthorityKeyIdentifier,

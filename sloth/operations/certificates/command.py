@@ -23,7 +23,7 @@ Passphrase = Annotated[bool, typer.Option("--passphrase", help="The state's pass
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Register the subcommands of `sloth certs`."""
 
     @verb(group, "check")
     def check(options: Options) -> Outcome:

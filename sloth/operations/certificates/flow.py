@@ -34,13 +34,13 @@ def _with_notes(what: str, rotation: Sequence[Phase]) -> list[Phase]:
 
 
 def leaves(tools: Tools) -> list[Phase]:
-    """Renew all certificates except authorities, and the administrator's kubeconfig."""
+    """Return the phases that renew all certificates except the CAs, and the administrator's kubeconfig."""
     renew: list[Phase] = [DeferRenewal(tools.distribution), RenewCertificates(tools.distribution)]
     return [*_before_restarts(tools), *_with_notes("certificates", [*renew, ReadKubeconfig(tools.distribution)])]
 
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign, spared: tuple[str, ...] = ()) -> list[Phase]:
-    """Replace the certificate authorities. The record's kubeconfig trusts both as soon as all nodes do."""
+    """Return the phases that replace the CAs. The state's kubeconfig trusts the old and new CAs as soon as all nodes do."""
     return [*_before_restarts(tools), RotateAuthorities(tools.distribution, make, sign, spared=spared)]
 
 
@@ -50,7 +50,7 @@ def service_account_key(tools: Tools) -> list[Phase]:
 
 
 def backup_key(tools: Tools, find_place: Callable[[], Place], *, is_spec_applied: bool) -> list[Phase]:
-    """Replace the backup key. The schedule's stamps follow, unless that would apply a change of the spec."""
+    """Return the phases that replace the backup key. The schedule is updated too, unless that would apply a spec change."""
     stamps = [BackupSchedule(tools.distribution, tools.backup_sending)] if is_spec_applied else []
     return [*inspect_phases(tools), RotateBackupKey(tools.distribution, find_place), *stamps]
 

@@ -1,4 +1,4 @@
-"""Tells whom new keys shut out: clients, linked clusters and invited hosts know the cluster by its public keys."""
+"""Reports whom new keys lock out: clients, linked clusters and invited hosts know the cluster by its public keys."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _VOIDED = {"mesh-keys": ("open", "called"), "ssh-key": ("open",)}
 
 
 def list_shut_out(options: Options, spec: ClusterSpec, rotation: str) -> list[dict[str, str]]:
-    """List each invitation, client and link that the rotation shuts out, with what lets it in again."""
+    """List each invitation, client and link that the rotation locks out, with the step that restores its access."""
     if rotation not in _VOIDED:
         return []
     record = peek_record(options, spec.name) or Record(cluster=spec.name)
@@ -43,7 +43,7 @@ def _list_guests(options: Options, spec: ClusterSpec, record: Record) -> list[di
 
 
 def describe_shut_out(rows: Sequence[Mapping[str, str]]) -> str:
-    """Return a line for each, below a heading; "" if there are none."""
+    """Return a heading and a line for each locked-out invitation, client or link, or "" if there are none."""
     if not rows:
         return ""
     keys = "New keys" if all(row["kind"] == "invitation" for row in rows) else "New mesh keys"
@@ -54,7 +54,7 @@ def describe_shut_out(rows: Sequence[Mapping[str, str]]) -> str:
 
 
 def with_shut_out(outcome: Outcome, rows: Sequence[Mapping[str, str]]) -> Outcome:
-    """Put them before the result's text, and into its data."""
+    """Add the locked-out invitations, clients and links to the outcome: before its text, and in its data."""
     if not rows:
         return outcome
     return replace(outcome, data={**outcome.data, "shut_out": list(rows)}, text=describe_shut_out(rows) + outcome.text)

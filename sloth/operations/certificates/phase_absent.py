@@ -1,4 +1,4 @@
-"""Phases before a rotation that goes on without silent nodes: refuse where that is not safe, and note what they miss."""
+"""Phases before a rotation that skips unreachable nodes: refuse if that is not safe, and record what the nodes miss."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from sloth.phases.catch_up import note_missed
 
 @dataclass(frozen=True)
 class DeferRenewal:
-    """Leave the certificates of silent members to the `up` after their return."""
+    """A phase that defers the renewal for unreachable members to the first `up` after their return."""
 
     distribution: Distribution
     title: str = "Record unreachable nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError, KubernetesError."""
+        """Record the nodes that miss the renewal. Raises UsageError, KubernetesError."""
         require_renewal(self.distribution)
         refuse_absent(cluster, "cannot renew certificates", spares=True)
         return (yield from note_missed(cluster, missed.CERTIFICATES))
@@ -31,12 +31,15 @@ class DeferRenewal:
 
 @dataclass(frozen=True)
 class DeferMeshKeys:
-    """Leave the keys of silent nodes to the `up` after their return. Their old ones stop working with their peers' change."""
+    """A phase that defers the new mesh keys of unreachable nodes to the first `up` after their return.
+
+    Their old keys stop working when their peers' keys change.
+    """
 
     title: str = "Record unreachable nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError."""
+        """Record the nodes that miss the rotation. Raises KubernetesError if skipping them is not safe."""
         record = cluster.record
         if cluster.silent_servers or any(missed.is_shut_out(record, name) for name in record.nodes):
             refuse_absent(cluster, "cannot rotate the mesh keys", spares=True)
@@ -52,7 +55,7 @@ class DeferMeshKeys:
 
 
 def _find_harm(name: str, cluster: Cluster) -> str:
-    """Return why this silent member must not lose its peers; "" if it may."""
+    """Return why the unreachable member `name` must not lose its peers, or "" if it may."""
     if any(fact.get(f"mesh.path.{name}") for fact in cluster.facts.values()):
         return "it still works there"
     machine = cluster.node(name).machine
@@ -60,7 +63,10 @@ def _find_harm(name: str, cluster: Cluster) -> str:
 
 
 def _may_be_behind_nat(machine: Machine, cluster: Cluster) -> bool:
-    """A name may be public or not. So a host with one counts only beside a node whose address surely is."""
+    """Return whether a machine may be behind NAT.
+
+    A host name may be public or not, so it counts only if another node's address is certainly public.
+    """
     others = [node.machine for node in cluster.nodes]
     if is_private(machine.address):
         return any(each.endpoints or not (is_private(each.address) or is_local(each.address)) for each in others)

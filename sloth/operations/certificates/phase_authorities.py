@@ -46,7 +46,7 @@ _SAID = {
 
 @dataclass(frozen=True)
 class RotateAuthorities:
-    """Continue from the recorded stage, or start with the first one."""
+    """A phase that replaces the CAs. It continues from the recorded stage, or starts with the first stage."""
 
     distribution: Distribution
     make: MakeAuthority
@@ -56,7 +56,10 @@ class RotateAuthorities:
     spared: tuple[str, ...] = ()  # see `Rotation.spared`
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError if the distribution cannot do this, KubernetesError while a node is unreachable or unhealthy."""
+        """Run the remaining stages.
+
+        Raises UsageError if the distribution cannot replace CAs, KubernetesError while a node is unreachable or unhealthy.
+        """
         distribution = self._require_ability()
         refuse_absent(cluster, "cannot rotate the certificate authorities")
         refuse_silent(cluster, "cannot rotate the certificate authorities", detail=_SILENT, then=GO_ON)
@@ -127,7 +130,10 @@ class RotateAuthorities:
 def _follow_servers(
     distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster
 ) -> Generator[Order, Any, Rotation | None]:
-    """Return the rotation as far as it has really come, or None if a later one has replaced it: the record may be a copy."""
+    """Return the rotation at the stage that the nodes really have, or None if a later rotation has replaced it.
+
+    The state may be an outdated copy.
+    """
     name, path = next(iter(distribution.authorities().items()))
     authority = rotation.authorities[name]
     signers = yield Each(title="read the CAs", scripts={node.name: _read([path]) for node in cluster.control_plane})
@@ -163,7 +169,7 @@ def _unless_done(distribution: RotatesAuthorities, node: Node, cluster: Cluster,
 
 
 def _read(paths: list[str]) -> Script[list[str]]:
-    """The first certificate in each of these files, PEM."""
+    """Read the first certificate in each of the files `paths`, as PEM."""
     first = "/-----BEGIN CERTIFICATE-----/ {on = 1} on {print} /-----END CERTIFICATE-----/ {exit}"
     asks = [Ask(title=f"read {path}", run=f"awk {quote(first)} {path}") for path in paths]
     results = yield from run_steps(list(asks))
@@ -171,7 +177,7 @@ def _read(paths: list[str]) -> Script[list[str]]:
 
 
 def _read_pairs(paths: Mapping[str, str], keys: Mapping[str, str]) -> Script[dict[str, tuple[str, Secret]]]:
-    """All certificates in each file, and the first key in the file next to it, PEM."""
+    """Read all certificates of each CA, and the first key in the CA's key file, as PEM."""
     asks = [Ask(title=f"read {path}", run=f"cat {path}") for path in paths.values()]
     first = "{print} /-----END/ {exit}"
     asks += [Ask(title=f"read {keys[name]}", run=f"awk {quote(first)} {keys[name]}", secret=True) for name in paths]

@@ -14,13 +14,13 @@ _PAUSES = (5, 10, 15)  # seconds
 
 @dataclass(frozen=True)
 class AwaitServers:
-    """Repeats the inspection while an API server or etcd is down. The rotation's own guard judges the last one."""
+    """A phase that repeats the inspection while an API server or etcd is down. The rotation's guard checks the last result."""
 
     inspect: Phase
     title: str = "Wait for the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Asks nothing if all are up."""
+        """Wait for the API servers and etcd. Contacts no node if all are up."""
         for seconds in _PAUSES:
             down = [node for node in cluster.control_plane if is_server_down(cluster.fact(node.name))]
             if not down:

@@ -27,7 +27,11 @@ class RotateBackupKey:
     title: str = "Replace the backup key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Each node counts as having missed the key until it has it, so `status` shows an interruption, and `up` ends it."""
+        """Rotate the key.
+
+        Until a node has the key, it counts as having missed it, so `status` shows an interruption, and `up` completes the
+        rotation.
+        """
         require_backups(self.distribution)
         trusted: set[str] = set()
         try:

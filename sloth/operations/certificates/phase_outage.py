@@ -1,4 +1,4 @@
-"""Phase: find the workloads that a rotation of the authorities restarts, and predict the outage."""
+"""Phase: find the workloads that a rotation of the CAs restarts, and predict the outage."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 @dataclass
 class PredictRestarts:
-    """Fills `outages` and `spared`, and changes nothing."""
+    """A phase that predicts the `outages` of a CA rotation, and finds the `spared` workloads. Changes nothing."""
 
     outages: Outages = field(default_factory=Outages)
     spared: tuple[str, ...] = ()  # stays empty if the API does not answer, so that all workloads restart
     title: str = "Predict the outage"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError if the API does not answer."""
+        """Read the workloads, and store the prediction. Raises SlothError if the API does not respond."""
         self.outages, self.spared = yield api_order("read workloads", None, cluster, _predict, changes=False)
         return cluster
 

@@ -38,7 +38,7 @@ class RevokeTokens:
     title: str = "Revoke join tokens"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Runs on one control-plane node for the whole cluster."""
+        """Revoke the whole cluster's join tokens on one control-plane node."""
         if not isinstance(self.distribution, RevokesTokens):
             raise UsageError(
                 "certs/not-supported",
@@ -54,7 +54,7 @@ class RevokeTokens:
 
 @dataclass(frozen=True)
 class RotateMeshKey:
-    """Replace the WireGuard key of one node, and with it the preshared keys of its pairs. Only these pause, briefly.
+    """Replace one node's WireGuard key and the preshared keys of its pairs. Only that node's connections pause, briefly.
 
     The node generates the key; then the mesh phase distributes the public key and tests every pair. After an interruption, the
     same phase of the next `up` completes it, because it reads the keys from the nodes.
@@ -64,7 +64,7 @@ class RotateMeshKey:
     title: str = "Rotate a mesh key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Skips nodes that are not running."""
+        """Rotate the node's key, unless the node is not running."""
         if self.name not in cluster.facts:
             return cluster
         script = once(new_key_step(layout_of(cluster.record)))
@@ -74,7 +74,7 @@ class RotateMeshKey:
 
 @dataclass(frozen=True)
 class RotateSshKey:
-    """Add a new key on every node that answers, record it, then remove the old one, so that every node stays accessible.
+    """Add a new key on every reachable node, record it, then remove the old key, so that every node stays accessible.
 
     The record has both keys, so the next run continues after an interruption. `up` catches up the nodes that were away.
     """
@@ -84,7 +84,7 @@ class RotateSshKey:
     title: str = "Rotate the SSH key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Replace the cluster's key on machines that sloth created or invited, and the rounds' key on all nodes."""
+        """Replace the cluster's key on machines that sloth created or invited, and the maintenance runs' key on all nodes."""
         holders = list_key_holders(cluster)
         _refuse_unfit_clouds(cluster.record)
         nodes = [node for node in cluster.nodes if node.name in holders and node.name in cluster.facts]

@@ -17,13 +17,16 @@ _AGAIN = "sloth certs rotate --encryption-key"
 
 @dataclass(frozen=True)
 class RotateOwnKeys:
-    """Does nothing if the record has the keys (`EncryptSecrets`). All servers must be reachable to get the new one."""
+    """A phase that has the distribution rotate its key for Secrets. Does nothing if the state has the keys (`EncryptSecrets`).
+
+    All servers must be reachable to get the new key.
+    """
 
     distribution: Distribution
     title: str = "Rotate the key of Secrets"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """In each stage, one server starts it, then all restart one after the other. Raises UsageError, KubernetesError."""
+        """Start each stage on one server, then restart all servers one after the other. Raises UsageError, KubernetesError."""
         distribution = self.distribution
         if isinstance(distribution, EncryptsSecrets):
             return cluster

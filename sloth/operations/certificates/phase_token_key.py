@@ -32,13 +32,19 @@ _REREAD = 60  # seconds for which a client keeps its token file's content (kuber
 
 @dataclass(frozen=True)
 class RotateTokenKey:
-    """All API servers trust the new key before one signs with it, and pods have new tokens before the old key goes."""
+    """A phase that replaces the service account key.
+
+    All API servers trust the new key before any signs with it, and pods have new tokens before the old key is removed.
+    """
 
     distribution: Distribution
     title: str = "Rotate the service account key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError if the distribution cannot do this, KubernetesError while a control-plane node is unhealthy."""
+        """Rotate the key.
+
+        Raises UsageError if the distribution cannot, KubernetesError while a control-plane node is unhealthy.
+        """
         refuse_absent(cluster, "cannot replace the service account key")
         found = yield from self._read_keys(cluster)
         key = _choose_key(cluster.record.service_account_key, found)
@@ -61,7 +67,10 @@ class RotateTokenKey:
         return found
 
     def _apply(self, stage: str, trusted: frozenset[str], key: Secret | None, cluster: Cluster) -> PhaseRun:
-        """Give these keys to one control plane after the other. Without `key`, each signs as before."""
+        """Give the `trusted` keys and the signing `key` to each control-plane node in turn.
+
+        Without `key`, each signs as before.
+        """
         plugin = require_token_key_rotation(self.distribution)
         found = yield from self._read_keys(cluster)
         for node in cluster.control_plane:
@@ -91,7 +100,10 @@ class RotateTokenKey:
 
 
 def _choose_key(pending: Secret | None, found: dict[str, TokenKeys]) -> Secret:
-    """Go on with the pending key only if a server may have it: in a copied record, it can be one that was replaced since."""
+    """Return the pending key if a server may have it, or else a new key.
+
+    A copied state may have a key that was since replaced.
+    """
     if pending and any(derive_public_key(pending) in keys.trusted or not keys.is_loaded for keys in found.values()):
         return pending
     return make_token_key()

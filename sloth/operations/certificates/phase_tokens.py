@@ -1,4 +1,4 @@
-"""Phase: replace join tokens that are stored on every node. The record has them before any node.
+"""Phase: replace the join tokens that are stored on every node. The state gets the new tokens before any node does.
 
 Servers apply them one after the other, under the quorum guard. Every node must answer, because one with an old token could not
 rejoin.
@@ -26,7 +26,7 @@ _SILENT = "a node that starts later with an old token could not join"
 
 @dataclass(frozen=True)
 class RotateTokens:
-    """Continue from the record, or start. Does nothing for a distribution without such tokens."""
+    """A phase that starts a rotation of join tokens, or continues the recorded one. Skips distributions without such tokens."""
 
     distribution: Distribution
     make_seed: Callable[[], Secret]
@@ -34,7 +34,7 @@ class RotateTokens:
     title: str = "Rotate join tokens"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError while a node is unreachable or unhealthy."""
+        """Give every node the new tokens. Raises KubernetesError while a node is unreachable or unhealthy."""
         distribution = self.distribution
         if not isinstance(distribution, RotatesTokens):
             return cluster

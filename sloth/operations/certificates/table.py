@@ -19,7 +19,7 @@ def certs(data: dict[str, Any], options: Options) -> None:
 
 
 def show_certs(data: dict[str, Any], console: Console) -> None:
-    """Same on this console."""
+    """Print the output of `certs check` to `console`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("node", "certificate", "days", "expires", "kind"):
         table.add_column(column.upper(), no_wrap=True, justify="right" if column == "days" else "left")

@@ -1,4 +1,4 @@
-"""The work of `sloth conformance`: start a run or follow the one that is there, fetch its results, and clean up."""
+"""Implements `sloth conformance`: start a run or follow the existing run, fetch its results, and clean up."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from sloth.runtime.spec import known_spec
 
 @dataclass(frozen=True, kw_only=True)
 class Target:
-    """The cluster under test. `is_own`: sloth made it, and `options` name it."""
+    """The cluster under test. `is_own` means that sloth created the cluster, and that `options` select it."""
 
     name: str
     client: Client
@@ -41,7 +41,7 @@ class Target:
 
 
 def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, yes: bool) -> Outcome:
-    """Raises SlothError. After Ctrl-C the tests go on."""
+    """Start or follow the conformance tests, and report the results. Raises SlothError. After Ctrl-C the tests continue."""
     folder = _folder(target, folder)
     settings = runner.find_run(target.client)
     if settings and runner.has_pod(target.client):
@@ -83,7 +83,7 @@ def _folder(target: Target, folder: Path | None) -> Path:
 
 
 def _check(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
-    """The nodes, if the tests may run. The suite itself would wait half an hour for a node, or fail after an hour."""
+    """Check that the tests may run, and return the nodes. The suite would wait half an hour for a node, or fail after an hour."""
     nodes = list(target.client.list("nodes"))
     absent = [node["metadata"]["name"] for node in nodes if not is_node_ready(node)]
     free = [node for node in nodes if not any(x["effect"] != "PreferNoSchedule" for x in node["spec"].get("taints", ()))]
@@ -111,7 +111,10 @@ def _check(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
 
 
 def _start(target: Target, settings: Settings, nodes: Sequence[Object]) -> Settings:
-    """With the official images if the nodes can pull them; else, in a cluster of sloth's, with images built here."""
+    """Start the tests with the official images.
+
+    If nodes cannot pull them and sloth created the cluster, build the images here.
+    """
     try:
         _launch(target, settings, nodes)
     except KubernetesError as error:
@@ -124,7 +127,7 @@ def _start(target: Target, settings: Settings, nodes: Sequence[Object]) -> Setti
 
 
 def _launch(target: Target, settings: Settings, nodes: Sequence[Object]) -> None:
-    """Leaves nothing in the cluster unless the pod runs."""
+    """Prepare the images and start the tests' pod. Leaves nothing in the cluster unless the pod runs."""
     version, images = release_of(target.client.version()["gitVersion"]), {}
     if settings.from_source:
         architectures = sorted({node["status"]["nodeInfo"]["architecture"] for node in nodes})

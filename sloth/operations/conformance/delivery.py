@@ -24,7 +24,7 @@ _CONFORMANCE = Command("conformance", INDEPENDENT)
 
 
 def push(images: Mapping[str, Image], settings: Settings) -> None:
-    """With the logins of `docker login`. Raises MachinesError."""
+    """Push the images to the registry, with the logins of `docker login`. Raises MachinesError."""
     host = settings.prefix.partition("/")[0]
     pusher = Pusher(http_for(host, plain=settings.registry.startswith("http://")), Registries())
     try:
@@ -36,7 +36,7 @@ def push(images: Mapping[str, Image], settings: Settings) -> None:
 
 
 def load(images: Mapping[str, Image], options: Options) -> None:
-    """Only the first archive has the layers that all share. Raises SlothError."""
+    """Copy the images to the nodes over SSH. Only the first archive has the shared layers. Raises SlothError."""
     with TemporaryDirectory() as folder, run_context(options, known_spec(options), _CONFORMANCE, lock=False) as context:
         archives, shared = [], len(next(iter(images.values())).layers)
         for number, (name, image) in enumerate(images.items()):
@@ -48,7 +48,7 @@ def load(images: Mapping[str, Image], options: Options) -> None:
 
 
 def unload(options: Options) -> None:
-    """Delete what `load` has brought. Raises SlothError."""
+    """Delete the images that sloth has copied to the nodes for the tests. Raises SlothError."""
     with run_context(options, known_spec(options), _CONFORMANCE, lock=False, quiet=True) as context:
         distribution, found = context.tools.distribution, dict[str, list[str]]()
         context.run(

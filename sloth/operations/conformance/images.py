@@ -1,4 +1,4 @@
-"""The suite and the images of its tests, built from Go modules and Debian's packages for nodes that cannot pull them.
+"""Builds the suite and its test images from Go modules and Debian packages, for nodes that cannot pull the images.
 
 What each image must contain is in kubernetes/kubernetes, test/images/NAME/Dockerfile. All share two large layers.
 """
@@ -51,7 +51,7 @@ _NGINX = "daemon off; user root; events {}\nhttp { access_log /dev/stdout; serve
 
 @dataclass(frozen=True)
 class _Entry:
-    """A file with that content, a link to `link`, or else a folder."""
+    """An entry of an image layer: a file with `content`, a link to `link`, or else a directory."""
 
     content: Path | bytes | None = None
     mode: int = 0o755
@@ -59,7 +59,7 @@ class _Entry:
 
 
 def build_images(store: Store, architecture: str, version: str, emit: Emit) -> dict[str, Image]:
-    """By `NAME:TAG` below a registry, as `e2e.test --list-images` names them. The first has the layers that all share.
+    """Build the images, keyed by `NAME:TAG` as `e2e.test --list-images` names them. The first image has the shared layers.
 
     Raises MachinesError.
     """
@@ -111,13 +111,13 @@ def _common() -> dict[str, _Entry]:
 
 
 def _picture(name: str) -> dict[str, _Entry]:
-    """Tests read these files to see which image they got; that of image volumes expects the name of the original's system."""
+    """Return the files by which tests identify an image. The test of image volumes expects the original image's OS name."""
     texts = {"data.json": f'{{"image": "{name}.jpg"}}\n', "etc/os-release": 'NAME="Debian, in place of Alpine Linux"\n'}
     return {path: _Entry(text.encode(), 0o644) for path, text in texts.items()}
 
 
 def _certificate() -> dict[str, _Entry]:
-    """For `agnhost porter`; no test verifies it."""
+    """Return a self-signed certificate and its key for `agnhost porter`. No test verifies the certificate."""
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256
@@ -133,7 +133,7 @@ def _certificate() -> dict[str, _Entry]:
 
 
 def _layer(store: Store, entries: Mapping[str, _Entry], key: str = "") -> Stored:
-    """Files of the store are named after their digests, so the entries' text stands for their content."""
+    """Build a layer, or reuse a cached one. The store names files by digest, so the entries' text identifies their content."""
     return cached_layer(store, cache_key("conformance", key or repr(entries)), partial(_write_layer, entries))
 
 

@@ -1,4 +1,4 @@
-"""The minors whose conformance suite can be built from source."""
+"""Lists the Kubernetes minor versions whose conformance suite can be built from source."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from sloth.model.versions import minor, minor_text
 
 @dataclass(frozen=True, kw_only=True)
 class Recipe:
-    """A module folder below source/, and the images whose tags differ by minor (`e2e.test --list-images`)."""
+    """How to build one minor version's suite: a module directory below source/, and the image tags (`e2e.test --list-images`)."""
 
     version: str  # of Kubernetes in the folder's go.mod
     folder: str

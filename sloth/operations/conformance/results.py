@@ -1,4 +1,4 @@
-"""What a run found, and the files that a certification asks for (cncf/k8s-conformance, instructions.md)."""
+"""Parses a run's results, and writes the files that a certification asks for (cncf/k8s-conformance, instructions.md)."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ _TEST = "[It] "
 
 @dataclass(frozen=True)
 class Results:
-    """`failed` maps a test, or a step of the suite itself, to the first line of its failure."""
+    """The results of a run. `failed` maps a test, or a step of the suite itself, to the first line of its failure."""
 
     passed: list[str]
     failed: dict[str, str]
 
 
 def read_report(report: bytes) -> Results | None:
-    """Of ginkgo's JUnit report (onsi/ginkgo, reporters/junit_report.go); None if it is incomplete."""
+    """Parse ginkgo's JUnit report (onsi/ginkgo, reporters/junit_report.go). Return None if the report is incomplete."""
     try:
         cases = list(ElementTree.fromstring(report).iter("testcase"))  # noqa: S314  expat limits entities and loads none
     except ElementTree.ParseError:
@@ -42,7 +42,7 @@ def read_report(report: bytes) -> Results | None:
 
 
 def write_files(folder: Path, log: bytes, report: bytes, settings: Settings, server: str) -> None:
-    """Raises StateError."""
+    """Write the log, the JUnit report, README.md and PRODUCT.yaml to `folder`. Raises StateError."""
     with explain_write_errors(folder):
         folder.mkdir(parents=True, exist_ok=True)
         for name, content in zip(FILES, (log, report, _readme(settings, server).encode(), _product().encode()), strict=True):

@@ -28,7 +28,7 @@ _STOP = "sloth conformance --stop"
 
 @dataclass(frozen=True)
 class State:
-    """`exit` is None while tests run."""
+    """The progress of a run. `exit` is None while tests are running."""
 
     total: int = 0
     ended: int = 0
@@ -54,7 +54,7 @@ def has_pod(client: Client) -> bool:
 
 
 def begin(client: Client, settings: Settings) -> None:
-    """Claim the cluster for a run: a second one fails here. Raises ApiError."""
+    """Create the run's namespace and permissions. A second run in the same cluster fails here. Raises ApiError."""
     labels = {"app.kubernetes.io/managed-by": "sloth", "pod-security.kubernetes.io/enforce": "restricted"}
     meta = {"name": NAMESPACE, "labels": labels, "annotations": {_SETTINGS: json.dumps(asdict(settings))}}
     uid = client.create({"metadata": meta}, kind="namespaces")["metadata"]["uid"]
@@ -157,13 +157,13 @@ def interrupt(client: Client) -> None:
 
 
 def read_result(client: Client, name: str) -> bytes:
-    """One of the suite's files; empty if it did not write it. Raises SlothError."""
+    """Read one of the suite's result files, or return b"" if the suite did not write the file. Raises SlothError."""
     done = client.exec(POD, ["cat", f"{_RESULTS}/{name}"], NAMESPACE)
     return b"" if done.code else done.stdout
 
 
 def remove(client: Client) -> None:
-    """Delete the namespace and the pod's rights, and wait until they are gone. Raises SlothError."""
+    """Delete the namespace and the pod's permissions, and wait until they are gone. Raises SlothError."""
     for binding in client.list("clusterrolebindings"):
         if any(owner["name"] == NAMESPACE for owner in binding["metadata"].get("ownerReferences", ())):
             with suppress(ApiError):  # the garbage collector follows

@@ -37,7 +37,7 @@ NEEDS_REGISTRY = "ImageVolume should succeed with pod and pull policy of Always"
 
 @dataclass(frozen=True, kw_only=True)
 class Settings:
-    """`focus` and `skip` are Go's regular expressions. `registry` stands in place of the official one."""
+    """The settings of a run. `focus` and `skip` are Go regular expressions. `registry` replaces the official registry."""
 
     focus: str = EVERY_TEST
     skip: str = ""
@@ -60,12 +60,12 @@ class Settings:
 
     @property
     def prefix(self) -> str:
-        """What comes before the names of images."""
+        """The registry and path that precede the names of the images."""
         return LOADED if self.is_loaded else re.sub(r"\Ahttps?://", "", self.registry).rstrip("/") or OFFICIAL
 
 
 def choose_settings(*, quick: bool, focus: str, skip: str, processes: int | None, registry: str) -> Settings:
-    """Raises UsageError."""
+    """Validate the command-line options, and return the settings of the run. Raises UsageError."""
     if quick and focus:
         raise UsageError("usage/not-together", "--quick and --focus cannot be combined", hint="sloth conformance --quick")
     if registry and not REGISTRY.fullmatch(registry):
@@ -81,5 +81,5 @@ def choose_settings(*, quick: bool, focus: str, skip: str, processes: int | None
 
 
 def release_of(git_version: str) -> str:
-    """`v1.36.4` for `v1.36.4+k3s1` and `v1.36.4-eks-7f9249a`."""
+    """Return a version without its vendor suffix: `v1.36.4` for `v1.36.4+k3s1` and `v1.36.4-eks-7f9249a`."""
     return re.split(r"[-+]", git_version)[0]

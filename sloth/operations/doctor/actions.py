@@ -1,4 +1,4 @@
-"""The work of `sloth doctor`."""
+"""Implements `sloth doctor`."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def examine(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] 
 
 
 def _load_spec(options: Options, *, must_be_valid: bool) -> tuple[Loaded | None, list[Finding]]:
-    """Return the spec if there is a valid one, and the finding of an invalid one."""
+    """Return the spec if a valid spec exists, and a finding if the spec is invalid."""
     try:
         return load(options, offline=True), []
     except SlothError as error:

@@ -1,4 +1,4 @@
-"""The findings about what clouds and the spec need."""
+"""Checks the programs and credentials that the clouds and the spec need."""
 
 from __future__ import annotations
 

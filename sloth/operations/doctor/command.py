@@ -23,7 +23,7 @@ Yes = Annotated[bool, yes_flag("With --fix: skip the confirmation.")]
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(app, "doctor")
     def doctor(options: Options, fix: Fix = False, yes: Yes = False, provider: Providers = None) -> Outcome:

@@ -1,4 +1,4 @@
-"""Starts the Docker engine if there is no systemd, and stops only the one that sloth started."""
+"""Starts the Docker daemon if there is no systemd, and stops only a daemon that sloth started."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _children: dict[int, subprocess.Popen[bytes]] = {}  # by pid, until they are col
 
 
 def answers() -> bool:
-    """Whether a Docker engine answers this user."""
+    """Return whether a Docker daemon responds to this user."""
     try:
         done = subprocess.run(
             ["docker", "version", "--format", "{{.Server.Version}}"], capture_output=True, check=False, timeout=15
@@ -31,7 +31,7 @@ def answers() -> bool:
 def start_engine(
     data_dir: Path, *, command: Sequence[str] = ("dockerd",), timeout: float = _START_TIMEOUT, ready: Callable[[], bool] = answers
 ) -> bool:
-    """Start `dockerd` in the background and wait until it answers; return False if one is running. Raises MachinesError.
+    """Start `dockerd` in the background, and wait until it responds. Return False if it already runs. Raises MachinesError.
 
     Its pid and log are in the data directory.
     """
@@ -51,7 +51,7 @@ def start_engine(
 
 
 def stop_engine(data_dir: Path, *, timeout: float = _STOP_TIMEOUT) -> bool:
-    """Stop the engine that `start_engine` started; return False if it is not running. Raises MachinesError if it does not stop.
+    """Stop the Docker daemon that sloth started. Return False if it is not running. Raises MachinesError if it does not stop.
 
     The pid and start time identify the process, so that a later process with the same pid is safe.
     """

@@ -1,4 +1,4 @@
-"""The findings of doctor, and the checks' access to the machine."""
+"""Defines the findings of `sloth doctor`, and the context through which checks access the machine."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Context:
 
     @property
     def network(self) -> NetworkSpec:
-        """The network whose authorities downloads trust."""
+        """The network settings, which name the CAs that downloads trust."""
         return self.loaded.spec.network if self.loaded else NetworkSpec()
 
     @property
@@ -74,7 +74,7 @@ class Context:
         return DEFAULT_PROVIDER in self.providers
 
     def path(self, name: str) -> Path:
-        """A file of the system (`proc/meminfo`)."""
+        """Return the path of a system file, such as `proc/meminfo`, below `root`."""
         return self.root / name.lstrip("/")
 
     def read(self, name: str) -> str:

@@ -46,7 +46,7 @@ class Action:
 
 
 def plan_fixes(findings: Sequence[Finding], context: Context) -> tuple[Action, ...]:
-    """Commands in order: packages, settings, engine, then sloth's own work.
+    """Return the actions that fix the findings, in order: packages, settings, Docker, then sloth's own work.
 
     Raises MachinesError if root is needed but not available.
     """
@@ -109,7 +109,7 @@ def apply_fixes(
 
 
 def _await_engine(examine: Examine) -> Sequence[Finding]:
-    """Examine the machine until the engine is running or its time is up; return the last findings."""
+    """Examine the machine repeatedly until Docker is running or the time is up, and return the last findings."""
     deadline = time.monotonic() + _ENGINE_TIMEOUT
     while True:
         findings = examine()

@@ -58,7 +58,7 @@ def data_dir(context: Context) -> Finding:
 
 
 def disk(context: Context) -> Finding:
-    """Check the free disk space for images and records."""
+    """Check the free disk space for images and the state."""
     places = [_existing(context.data_dir)]
     docker = context.path("var/lib/docker")
     if context.local and context.linux:

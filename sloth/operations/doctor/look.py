@@ -27,7 +27,7 @@ _LAST: tuple[Check, ...] = (tools.go,)
 
 
 def checks(context: Context) -> list[Finding]:
-    """All checks for the context's providers, in the order to fix them."""
+    """Run all checks for the context's providers, and return the findings in the order in which to fix them."""
     found = [check(context) for check in _ALWAYS]
     if context.local:
         found += [*(check(context) for check in _DOCKER), *kernel.findings(context), tools.base_image(context)]
@@ -40,5 +40,5 @@ def run_checks(
     lock: Path | None = None,
     loaded: Loaded | None = None,
 ) -> list[Finding]:
-    """Run the checks for these providers on this machine. `lock`: sloth.lock next to the spec, for pins of fixes."""
+    """Run the checks for these providers on this machine. `lock` is the spec's sloth.lock, which pins what fixes install."""
     return checks(Context(providers=tuple(provider_names), data_dir=data_dir, lock=lock, loaded=loaded))

@@ -33,7 +33,7 @@ def docker_cli(context: Context) -> Finding:
 
 
 def docker_engine(context: Context) -> Finding:
-    """Check that the engine is running. A socket that refuses this user does not tell."""
+    """Check that the Docker daemon is running. That cannot be determined if the socket refuses this user."""
     status, text = _engine(context)
     ok = status == 0 or _refused(text)
     start = "systemctl start docker" if context.systemd else "dockerd"
@@ -58,7 +58,7 @@ def docker_engine(context: Context) -> Finding:
 
 
 def _find_user_name() -> str:
-    """Return "" for a user ID without a name, which is common in containers."""
+    """Return the user's name, or "" for a user ID without a name, which is common in containers."""
     try:
         return getpass.getuser()
     except (KeyError, OSError):
@@ -66,7 +66,7 @@ def _find_user_name() -> str:
 
 
 def docker_socket(context: Context) -> Finding:
-    """Check that the user can access the engine."""
+    """Check that the user can access the Docker daemon."""
     status, text = _engine(context)
     refused = _refused(text)
     user = _find_user_name() if refused else ""
@@ -93,7 +93,7 @@ def docker_socket(context: Context) -> Finding:
 
 
 def docker_kind(context: Context) -> Finding:
-    """Check that the engine is of a kind that can run nodes."""
+    """Check that the Docker daemon is of a kind that can run nodes."""
     provider = registry.provider(DEFAULT_PROVIDER)
     problem = provider.engine_problem() if isinstance(provider, NeedsEngine) and context.which("docker") else None
     return Finding(
@@ -158,7 +158,7 @@ def _needs_engine(context: Context) -> bool:
 
 
 def _name_other_engine() -> str:
-    """Name the variable that selects another engine than the one that sloth could start; "" if none does."""
+    """Return the variable that selects a Docker daemon other than the one that sloth could start, or "" if there is none."""
     if host := os.environ.get("DOCKER_HOST"):
         return "" if host in ("unix:///var/run/docker.sock", "unix:///run/docker.sock") else "DOCKER_HOST"
     return "" if os.environ.get("DOCKER_CONTEXT", "") in ("", "default") else "DOCKER_CONTEXT"

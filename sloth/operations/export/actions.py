@@ -1,4 +1,4 @@
-"""The work of `sloth export`."""
+"""Implements `sloth export`."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def _find_nodes(options: Options) -> tuple[Cluster, list[Lease]]:
 
 
 def _as_ssh_reaches(login: Login) -> Login:
-    """Give an invited host the cluster's key, and a node as its jump host. One that has not called stays without an address."""
+    """Give an invited host the cluster's key, and a node as its jump host. A host that has not connected yet has no address."""
     if login.first_key:
         login = replace(login, key=login.first_key, key_file="")
     if login.address or not login.relays:
@@ -55,7 +55,7 @@ def _as_ssh_reaches(login: Login) -> Login:
 
 
 def _api(record: Record) -> tuple[str, str]:
-    """Address and authority of the API; empty before it has a kubeconfig."""
+    """Return the address and the CA of the API, or empty strings if the cluster has no kubeconfig yet."""
     if record.kubeconfig is None:
         return "", ""
     found = connection_in(record.kubeconfig.reveal())

@@ -28,7 +28,7 @@ Composition = Annotated[bool, typer.Option("--composition", help="For crossplane
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Register the subcommand."""
 
     @verb(app, "export")
     def export(

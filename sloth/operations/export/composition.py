@@ -1,4 +1,4 @@
-"""A managed cluster as a kind of its own: an XRD, a Composition for function-patch-and-transform, and one composite resource.
+"""Exports a managed cluster as its own kind: an XRD, a Composition for function-patch-and-transform, and a composite resource.
 
 No table says where a name, a version or a count goes: the program runs again with another one, and what differs is patched.
 """
@@ -61,7 +61,7 @@ def _count_field(pool: NodePool, value: int) -> Object:
 
 
 def _differences(base: Any, other: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
-    """Paths of the values that differ, with those of `base`."""
+    """Yield the path of each value that differs between `base` and `other`, with the value in `base`."""
     if isinstance(base, dict | list):
         for key in base if isinstance(base, dict) else range(len(base)):
             yield from _differences(base[key], other[key], (*path, key))

@@ -1,4 +1,4 @@
-"""The work of `sloth export crossplane`. Asks no cloud."""
+"""Implements `sloth export crossplane`. Contacts no cloud."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _CREATED = "2026-01-01T00:00:00Z"  # any time in the past will do; with a fixed 
 
 
 def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
-    """Raises SlothError."""
+    """Export a managed cluster as Crossplane resources, or with `composed` as a Composition. Raises SlothError."""
     spec = known_spec(options).spec
     if registry.managed(spec.kubernetes.distribution) is None:
         raise UsageError(

@@ -16,7 +16,7 @@ from sloth.model.node import Login, Node
 
 @dataclass(frozen=True)
 class Cluster:
-    """What the formats are made of. `server` and `authority`: those of the Kubernetes API."""
+    """The data from which the formats are rendered. `server` and `authority` are the address and CA of the Kubernetes API."""
 
     name: str
     nodes: tuple[tuple[Node, Login], ...]
@@ -25,15 +25,15 @@ class Cluster:
     authority: str = ""
 
     def alias(self, login: Login) -> str:
-        """The host's name for ssh. That of a bastion has its address, with characters that ssh would read otherwise."""
+        """Return the host's name for ssh. A bastion's name contains its address, so characters special to ssh are replaced."""
         return f"{re.sub(r'[^A-Za-z0-9_.-]', '-', login.node)}.{self.name}"
 
     def host_key_alias(self, login: Login) -> str:
-        """The name under which ssh checks the host's key; a certificate must have it."""
+        """Return the name under which ssh checks the host's key. A host certificate must contain this name."""
         return login.certified_name if login.host_authorities else self.alias(login)
 
     def logins(self) -> dict[str, Login]:
-        """Each host that is logged in to, by its name: the nodes, and those through which they are reached."""
+        """Return the login of each host by name: the nodes, and the bastions through which the nodes are reached."""
         found: dict[str, Login] = {}
         for _, login in self.nodes:
             each: Login | None = login
@@ -45,7 +45,7 @@ class Cluster:
 
 @dataclass(frozen=True)
 class SshFolder:
-    """Files that were written for ssh, named after the cluster: the folder may be ~/.ssh.
+    """The files that were written for ssh. They are named after the cluster, because the directory may be ~/.ssh.
 
     `identities`: name of a host -> file with its private key.
     """
@@ -56,17 +56,17 @@ class SshFolder:
 
     @property
     def config(self) -> Path:
-        """For `ssh -F`."""
+        """The path of the configuration file, for `ssh -F`."""
         return self.folder / f"{self.name}.config"
 
     @property
     def known_hosts(self) -> Path:
-        """Host keys."""
+        """The path of the file with the host keys."""
         return self.folder / f"{self.name}.known_hosts"
 
 
 def ssh_config(cluster: Cluster, ssh: SshFolder | None) -> str:
-    """For `ssh -F` or `Include` (ssh_config(5)): each node as `NODE.CLUSTER`."""
+    """Render a configuration for `ssh -F` or `Include` (ssh_config(5)), with each node as `NODE.CLUSTER`."""
     blocks = [_host(cluster, login, ssh) for login in cluster.logins().values()]
     return "\n".join(blocks)
 
@@ -89,7 +89,7 @@ def _host(cluster: Cluster, login: Login, ssh: SshFolder | None) -> str:
 
 
 def _list_identities(login: Login) -> list[tuple[str, str]]:
-    """The keys that the user's own configuration has for the host, under another name."""
+    """Return the ssh options for the keys that the user's own ssh configuration has for this host under another name."""
     own = login.identities
     lines = [("IdentityFile", _quoted(path)) for path in (() if login.key or login.key_file else own.files)]
     lines += [("CertificateFile", _quoted(path)) for path in own.certificates]
@@ -98,12 +98,12 @@ def _list_identities(login: Login) -> list[tuple[str, str]]:
 
 
 def _quoted(path: Path | str) -> str:
-    """As ssh_config reads it: quoted, and `%` doubled, which begins a token."""
+    """Quote a path for ssh_config, and double each `%`, which would begin a token."""
     return '"' + re.sub(r'(["\\])', r"\\\1", str(path)).replace("%", "%%") + '"'
 
 
 def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
-    """An inventory in YAML: groups for roles and pools. With a folder for ssh, its configuration says how to reach the nodes."""
+    """Render a YAML inventory with groups for roles and pools. With `ssh`, that configuration says how to reach the nodes."""
     hosts: dict[str, Any] = {}
     groups: dict[str, dict[str, Any]] = {}
     for node, login in cluster.nodes:

@@ -1,4 +1,4 @@
-"""A managed cluster as Crossplane's managed resources, from the program that `sloth up` would run."""
+"""Converts a managed cluster to Crossplane's managed resources, from the Pulumi program that `sloth up` would run."""
 
 from __future__ import annotations
 
@@ -21,14 +21,17 @@ EXTERNAL_NAME = "crossplane.io/external-name"
 
 @dataclass(frozen=True, kw_only=True)
 class _Untagged(ManagedPlan):
-    """Without the cluster's tag: sloth takes what has it for its own, and `down` would delete it."""
+    """A plan without the cluster's tag. sloth treats a resource with that tag as its own, and `down` would delete it."""
 
     def tags(self, node: str = "") -> dict[str, str]:
         return dict(self.labels)
 
 
 def managed_resources(service: Managed, cloud: Cloud, plan: ManagedPlan, *, observe: bool = False) -> dict[str, Object]:
-    """By their logical names. To `observe`, only those that Crossplane finds by a name. Raises ConfigError, UsageError."""
+    """Return the managed resources by logical name. With `observe`, return only those that Crossplane can find by name.
+
+    Raises ConfigError, UsageError.
+    """
     plugin, region = service.crossplane(), cloud.region(plan.location)
     plan = _Untagged(**{field.name: getattr(plan, field.name) for field in fields(plan)})
     declared = declared_by(partial(service.declare, cloud, plan), partial(plugin.answer, plan))
@@ -59,7 +62,7 @@ def _object(resource: Declared, kind: CrossplaneKind, names: Mapping[str, str], 
 
 
 def _split(properties: Mapping[str, Any], pinned: Collection[str]) -> tuple[Object, Object]:
-    """Those that Crossplane keeps as declared, and those that it uses only to create the resource."""
+    """Split properties into those that Crossplane keeps as declared, and those that it uses only to create the resource."""
     lasting: Object = {}
     initial: Object = {}
     for key, value in properties.items():
@@ -79,7 +82,10 @@ def _has_output(value: Any) -> bool:
 
 
 def _with_references(properties: Mapping[str, Any], names: Mapping[str, str]) -> Object:
-    """`roleArn` becomes `roleArnRef`, and `subnetIds` becomes `subnetIdRefs`; left out if the export lacks the resource."""
+    """Replace outputs with references, such as `roleArnRef` for `roleArn` and `subnetIdRefs` for `subnetIds`.
+
+    A reference is left out if the export lacks the resource.
+    """
     result: Object = {}
     for key, value in properties.items():
         if isinstance(value, Output):

@@ -10,7 +10,7 @@ from sloth.operations.export.formats import Cluster, SshFolder, ssh_config
 
 
 def write(folder: Path, cluster: Cluster) -> SshFolder:
-    """The folder with mode 0700, files with mode 0600; those of an earlier run are replaced. Raises UsageError."""
+    """Write the SSH files with mode 0600 to `folder`, with mode 0700, replacing those of an earlier run. Raises UsageError."""
     from sloth.files.durable import replace_file
     from sloth.files.folders import private
 

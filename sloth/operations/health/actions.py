@@ -1,4 +1,4 @@
-"""The work of `sloth status` and `sloth health`."""
+"""Implements `sloth status` and `sloth health`."""
 
 from __future__ import annotations
 
@@ -119,7 +119,10 @@ def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool =
 
 
 def _complete_hint(finding: Finding, context: RunContext, away: Mapping[str, str]) -> Finding:
-    """Add the command's options. What was not read on a node that is `away` gets that node's hint: no login would work."""
+    """Add the command's options to a finding's hint.
+
+    A value that was not read on a node in `away` gets that node's hint, because no login would work.
+    """
     node = finding.nodes[0] if finding.nodes else finding.subject
     hint = away.get(node, finding.hint) if finding.code == "not-read" else finding.hint
     return replace(finding, hint=with_options(with_cluster(hint, context.loaded.spec.name), context.options))
@@ -161,7 +164,7 @@ def _describe_nodes(context: RunContext, view: View, cluster: Cluster) -> dict[s
 
 
 def _list_unchecked(spec: ClusterSpec) -> list[str]:
-    """List what stands between clients and the API. The probes go around it: `access.api` may exclude this machine."""
+    """List the load balancer and DNS name of the API, which the probes bypass because `access.api` may exclude this machine."""
     parts = {"load balancer": spec.kubernetes.load_balancer == "provider", "DNS name": bool(spec.kubernetes.hostname)}
     return [part for part, exists in parts.items() if exists]
 

@@ -1,4 +1,4 @@
-"""`sloth status` and `sloth health`: one check of a cluster, or one after the other with `--watch`."""
+"""`sloth status` and `sloth health`: check a cluster once, or repeatedly with `--watch`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Drift = Annotated[bool, typer.Option("--drift", help="Compare the cluster with t
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verbs."""
+    """Register the subcommands."""
 
     @verb(app, "status")
     def status(options: Options, *, watch: Watch = False, every: Every = 5.0, drift: Drift = False) -> Outcome:

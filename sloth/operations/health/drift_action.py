@@ -49,7 +49,7 @@ def show_drift(options: Options) -> Outcome:
 
 
 def find_drift(context: RunContext) -> list[Drifted]:
-    """Compare by a rehearsal, in the order of the layers."""
+    """Find the drift with a dry run, and return it in the order of the layers."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = context.cluster()
     leaving = context.rehearsal.leaving = cluster.plan.leaving
@@ -63,7 +63,7 @@ def find_drift(context: RunContext) -> list[Drifted]:
 
 
 def _find_managed_drift(context: RunContext) -> list[Drifted]:
-    """Compare a managed cluster by a rehearsal of its `up`."""
+    """Find the drift of a managed cluster with a dry run of `up`."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = replace(context.cluster(), lose_volumes=True, confirm=lambda _: None)
     after = context.run(managed.phases(context, (), lambda nodes, addons: None), cluster)
@@ -95,7 +95,7 @@ def machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:
 
 
 def _failure(found: list[Drifted], hint: str) -> Any:
-    """Failures are parts that could not be compared; drift itself is a result."""
+    """Return the error for the parts that could not be compared, if any. Drift itself is a result, not a failure."""
     errors = []
     for each in found:
         if each.unread:

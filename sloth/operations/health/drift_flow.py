@@ -26,7 +26,7 @@ from sloth.phases.tools import Tools
 
 
 def phases(tools: Tools, report: Reporter) -> list[Phase]:
-    """The phases; differences go to `report`, and those of machines to the rehearsal."""
+    """Return the phases that find drift. Differences go to `report`, but differences of machines go to the dry run's result."""
     return [
         Leases(tools.make_key, tools.make_seed),
         Preflight(),

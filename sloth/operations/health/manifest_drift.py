@@ -11,7 +11,7 @@ from sloth.runtime.git_source import fetch_source
 
 
 def find_manifest_drift(options: Options) -> list[Drifted]:
-    """Each object that `sloth reconcile` would create, change or delete."""
+    """Return a drift entry for each object that `sloth reconcile` would create, change or delete."""
     try:
         source = fetch_source(options)
         with open_files(source) as files, open_client(options, source.cluster) as client:

@@ -16,7 +16,7 @@ Every = Annotated[float, Duration("--every", min="1s", max="1d", help="Time betw
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Register the subcommands of `sloth metrics`."""
 
     @verb(group, "serve")
     def serve(options: Options, *, bind: Bind = "127.0.0.1", port: Port = 8098, every: Every = 60) -> Outcome:

@@ -1,4 +1,4 @@
-"""The work of `sloth metrics`. A scrape never waits for the cluster: it gets the last check, while that is recent."""
+"""Implements `sloth metrics`. A scrape never waits for the cluster: it gets the last check's result, while that is recent."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ GRACE = 120.0  # seconds by which a check may be late; one with a silent node ta
 
 @dataclass(frozen=True)
 class Check:
-    """`began` is in Unix seconds: unlike the monotonic clock, they pass while a laptop sleeps."""
+    """The samples of one check. `began` is Unix time, which, unlike the monotonic clock, advances while a laptop sleeps."""
 
     began: float
     samples: list[Sample]
 
 
 class ClusterMetrics(Collector):
-    """The checking thread replaces `check` and `runs`; scrapes only read them."""
+    """The Prometheus collector of a cluster. The checking thread replaces `check` and `runs`; scrapes only read them."""
 
     def __init__(self, cluster: str, max_age: float, now: Callable[[], float] = time.time) -> None:
         self._cluster, self._max_age, self._now = cluster, max_age, now
@@ -70,7 +70,7 @@ class ClusterMetrics(Collector):
 
 
 def list_runs(path: Path) -> Iterator[Sample]:
-    """The last run of each verb in a journal, which has those that may change something."""
+    """Yield samples for the last run of each subcommand in the operation log, which has the runs that may change something."""
     runs: dict[str, dict[str, Any]] = {}
     with suppress(OSError):
         for entry in journal.read(path):
@@ -86,7 +86,7 @@ def list_runs(path: Path) -> Iterator[Sample]:
 
 
 def show_metrics(options: Options) -> Outcome:
-    """Raises SlothError."""
+    """Check the cluster once, and return the metrics. Raises SlothError."""
     metrics = ClusterMetrics(known_spec(options).spec.name, max_age=float("inf"))
     metrics.update(options)
     data = {"samples": [sample._asdict() for sample in metrics.list_samples()]}
@@ -108,7 +108,10 @@ def serve_metrics(options: Options, bind: str, port: int, every: float) -> Outco
 
 
 def _keep_checking(metrics: ClusterMetrics, options: Options, every: float, stop: Stop) -> None:
-    """A check that fails is reported when its reason changes. Raises UsageError: there is no cluster that it could check."""
+    """Check the cluster until stopped. A failure is reported when its reason changes.
+
+    Raises UsageError if there is no cluster to check.
+    """
     last_problem = ""
     while not stop.requested:
         began, problem = time.monotonic(), ""

@@ -25,14 +25,14 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class AddonDrift:
-    """Each object that `sloth up` would create, change or delete, and addons that have left the spec."""
+    """A phase that reports each object that `sloth up` would create, change or delete, and addons that have left the spec."""
 
     fetcher: Fetcher
     report: Callable[[Drifted], None]
     title: str = "Compare addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Without a working control-plane node nothing is compared, which `KubernetesDrift` reports."""
+        """Compare the addons. Without a working control-plane node nothing is compared, which `KubernetesDrift` reports."""
         wanted, server = chosen(cluster.spec, cluster.version), working_server(cluster)
         for name in sorted(set(cluster.record.addons) - {each.name for each in wanted}):
             self.report(_drift(f"{name} is no longer in the spec", f"sloth addons remove {name}"))

@@ -1,4 +1,4 @@
-"""Phases: compare every layer with the spec in a rehearsal, whose predicted changes are the differences.
+"""Phases: compare every layer with the spec in a dry run, whose predicted changes are the differences.
 
 Stamps are ignored: each node is asked for the files, units and settings themselves, so that manual changes always show. A node
 that does not answer is reported as unread.
@@ -40,13 +40,13 @@ _DETAIL = 300  # characters of a command
 
 @dataclass(frozen=True)
 class MachineDrift:
-    """Machines with the cluster's tag that are not recorded, and nodes that are no longer in the spec."""
+    """A phase that reports machines that have the cluster's tag but are not in the state, and nodes no longer in the spec."""
 
     report: Reporter
     title: str = "Compare machines"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Missing and different machines come from the rehearsal of `Machines`."""
+        """Report surplus machines and nodes. Missing and changed machines come from the dry run of `Machines`."""
         surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in providers(cluster)))
         known = {lease.name for lease in (*cluster.record.leases, *cluster.plan.leases)}
         for name in sorted({machine.name for survey in surveys for machine in survey} - known):
@@ -58,13 +58,13 @@ class MachineDrift:
 
 @dataclass(frozen=True)
 class MeshDrift:
-    """Tools, settings, unit and peers of the mesh on every node."""
+    """A phase that compares the mesh's tools, settings, unit and peers on every node."""
 
     report: Reporter
     title: str = "Compare the mesh"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Changes nothing."""
+        """Report the drift of the mesh. Changes nothing."""
         cluster = with_mtu(cluster)
         view = view_of(cluster)
         scripts = {}
@@ -89,14 +89,14 @@ class MeshDrift:
 
 @dataclass(frozen=True)
 class HostDrift:
-    """Runtime, binaries, images, units and settings of every node: the distribution's preparation."""
+    """A phase that compares what the distribution prepares on every node: runtime, binaries, images, units and settings."""
 
     distribution: Distribution
     report: Reporter
     title: str = "Compare hosts"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """One round trip per node. Reports nodes that could not be asked, for all layers."""
+        """Compare the hosts, with one round trip per node. Also reports the unreachable nodes, on behalf of all layers."""
         nodes = seen(cluster)
         for node in cluster.nodes:
             if node.name not in cluster.facts:
@@ -116,14 +116,14 @@ class HostDrift:
 
 @dataclass(frozen=True)
 class VirtualIpDrift:
-    """keepalived's files and unit on the control-plane nodes."""
+    """A phase that compares keepalived's files and unit on the control-plane nodes."""
 
     distribution: Distribution
     report: Reporter
     title: str = "Compare the virtual IP"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Needs all control-plane nodes: each one's address is in the files of the others."""
+        """Compare keepalived's files. Needs all control-plane nodes, because each node's address is in the others' files."""
         steps = plan_steps(self.distribution, cluster)
         if steps.keys() - {node.name for node in seen(cluster)}:
             what = "a control-plane node is unreachable, so the virtual IP was not compared"
@@ -135,13 +135,13 @@ class VirtualIpDrift:
 
 @dataclass(frozen=True)
 class HostSetupDrift:
-    """The entries of `spec.host` and `pools[].host`, and those that have left the spec."""
+    """A phase that compares the entries of `spec.host` and `pools[].host`, including entries that have left the spec."""
 
     report: Reporter
     title: str = "Compare the host set-up"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """One round trip per node that has a set-up."""
+        """Compare the host set-up, with one round trip for each node that has a set-up."""
         scripts = {node.name: _compare_setup(node, cluster) for node in seen(cluster) if has_setup(node, cluster)}
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
         for name, answer in answers.items():
@@ -163,14 +163,14 @@ def _compare_setup(node: Node, cluster: Cluster) -> Script[list[str]]:
 
 @dataclass(frozen=True)
 class KubernetesDrift:
-    """Members, versions, labels, taints and cluster services in Kubernetes."""
+    """A phase that compares the members, versions, labels, taints and cluster services in Kubernetes."""
 
     distribution: Distribution
     report: Reporter
     title: str = "Compare Kubernetes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Asks one control-plane node about all nodes."""
+        """Report the drift in Kubernetes. Asks one control-plane node about all nodes."""
         self._compare_version(cluster)
         for node in seen(cluster):
             fact = cluster.fact(node.name)
@@ -204,7 +204,10 @@ class KubernetesDrift:
         return cluster
 
     def _compare_version(self, cluster: Cluster) -> None:
-        """An upgrade does not edit the spec, and an edit of the spec does not upgrade."""
+        """Report if the spec does not allow the cluster's version.
+
+        An upgrade does not edit the spec, and an edit of the spec does not upgrade.
+        """
         asked = cluster.spec.kubernetes.version
         if not allows(asked, cluster.version):
             what = f"the cluster runs {cluster.version}, but the spec has {asked}"
@@ -213,12 +216,12 @@ class KubernetesDrift:
 
 
 def seen(cluster: Cluster) -> list[Node]:
-    """Nodes that exist and answered; others cannot be compared."""
+    """Return the nodes that exist and have responded. Other nodes cannot be compared."""
     return [node for node in cluster.nodes if node.name in cluster.facts and not cluster.fact(node.name).predicted]
 
 
 def collect(script: Script[None]) -> Script[list[Step]]:
-    """Changing steps of a script. Only for rehearsals."""
+    """Run a script, and return the steps that would change something. Only for dry runs."""
     changing: list[Step] = []
     try:
         wanted = next(script)
@@ -243,7 +246,7 @@ def _list(steps: Sequence[Step]) -> Script[None]:
 def _compare(
     title: str, layer: Layer, scripts: Mapping[str, Script[list[Step]]], report: Reporter, *, everywhere: bool = False
 ) -> Generator[Order, Any, None]:
-    """Rehearse a script and report differences; with `everywhere` for the cluster instead of that node."""
+    """Dry-run `scripts`, and report each change as drift: of the node, or with `everywhere` of the whole cluster."""
     answers = yield Each(title=title, scripts=scripts, gather=True)
     for node, steps in answers.items():
         if isinstance(steps, Exception):
@@ -258,5 +261,5 @@ def _compare(
 
 
 def _detail(step: Step, layer: Layer) -> str:
-    """The command without flags, if it says more than its title: labels and taints."""
+    """Return a step's command without its flags if the command says more than the title, as for labels and taints."""
     return step.run.partition(" --kubeconfig")[0][:_DETAIL] if layer == "kubernetes" and isinstance(step, Do) else ""

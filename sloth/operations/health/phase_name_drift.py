@@ -14,13 +14,13 @@ from sloth.phases.dns import Dns
 
 @dataclass(frozen=True)
 class NameDrift:
-    """Rehearse the name's publication, whose steps are the differences."""
+    """Dry-runs the publication of the API's DNS record. Each resulting step is a difference from the zone."""
 
     report: Reporter
     title: str = "Compare the DNS record"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Report a zone that cannot be read, so that the other layers are still compared."""
+        """Compare the DNS record. An unreadable zone is reported, not raised, so that the other layers are still compared."""
         try:
             yield from Dns().run(cluster)
         except (ConfigError, CredentialsError, MachinesError) as error:

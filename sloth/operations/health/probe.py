@@ -1,4 +1,4 @@
-"""Probes a cluster for a server, which asks again and again."""
+"""Probes a cluster's health on behalf of a server that polls repeatedly."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def read_view(options: Options, more: str = "", *, api: bool = True, patience: f
 
 
 def probe_cluster(options: Options) -> Probe:
-    """Takes no lock and writes no log. Hints do not name the cluster yet. Raises SlothError."""
+    """Probe the cluster and summarize its health, without lock or log. Hints do not name the cluster yet. Raises SlothError."""
     view, cluster = read_view(options, more=gauges.PROBE)
     regions = {
         lease.name: str(view.record.placements(lease.provider).get(lease.name, {}).get("location", "")) for lease in view.leases

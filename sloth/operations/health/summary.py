@@ -1,4 +1,4 @@
-"""The lines of `status` about what is wrong: one for each cause."""
+"""Summarizes a cluster's problems for `sloth status`, with one line for each cause."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.model.words import name_some, sort_names
 
 
 def summarize_causes(view: View, causes: Causes) -> list[Finding]:
-    """Return a finding for each cause. Those without an area are whole sentences."""
+    """Return one finding for each cause. The summary of a finding without an area is a complete sentence."""
     if view.switched_off:
         return [replace(each, area="") if each.code == "cluster-stopped" else each for each in causes.others]
     causes = _fold_into_operations(view, causes)
@@ -34,7 +34,7 @@ def summarize_causes(view: View, causes: Causes) -> list[Finding]:
 
 
 def _fold_into_operations(view: View, causes: Causes) -> Causes:
-    """Leave out what an unfinished operation has yet to do. Its own finding names the one next step."""
+    """Omit findings about work that an unfinished operation has yet to do. The operation's own finding names the next step."""
     record = view.record
     updating = record.update.begun if record.update else ()
     others = [each for each in causes.others if not (each.code == "node-cordoned" and each.subject in updating)]
@@ -60,7 +60,7 @@ def _fold_into_operations(view: View, causes: Causes) -> Causes:
 
 
 def _name_absence(view: View, finding: Finding) -> str:
-    """Return `stopped`, `missing` or `unreachable`; "" if there is more to say, as of a refused login."""
+    """Return `stopped`, `missing` or `unreachable` for a node, or "" if the fault needs more detail, such as a refused login."""
     if finding.code == "machine-down":
         return view.machine(finding.subject)
     return "unreachable" if view.fact(finding.subject).get(SILENT_CODE) == "connect/unreachable" else ""
@@ -85,7 +85,7 @@ def _describe_nodes(view: View, fault: str, group: Sequence[Finding]) -> Finding
 
 
 def _describe_effects(view: View, causes: Causes) -> list[str]:
-    """Name the effects that are an outage, or one failure away from it."""
+    """Return sentences about the effects that are an outage, or one failure away from an outage."""
     codes = {finding.code for finding in causes.effects}
     voters = [member for member in members(view) if not member.learner]
     count = f"etcd has {sum(member.answered for member in voters)} of {len(voters)} members"

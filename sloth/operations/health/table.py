@@ -1,4 +1,4 @@
-"""Output of health commands. The input is the data of `--output json`, the `causes` of its findings, and `rounds`."""
+"""Prints the output of the health commands from the data of `--output json`, plus the keys `causes` and `rounds`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sloth.terminal.times import AHEAD, age, format_time
 
 
 def findings(data: dict[str, Any], options: Options) -> None:
-    """Output of `health`: a line per check, then the next commands."""
+    """Print the output of `sloth health`: one line per check, then the suggested commands."""
     show_findings(data, stdout(options), full=options.verbose)
 
 
@@ -31,7 +31,7 @@ def print_checks(data: dict[str, Any], options: Options) -> None:
 
 
 def show_checks(data: dict[str, Any], console: Console, *, full: bool = False) -> None:
-    """Print the table of `health`. `full`: findings that are alike are not combined."""
+    """Print the table of `sloth health`. Similar findings are combined unless `full` is set."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("area", "what", "severity", "found"):
         table.add_column(column.upper(), no_wrap=True)
@@ -74,7 +74,10 @@ def print_status(data: dict[str, Any], options: Options) -> None:
 
 
 def show_problems(data: dict[str, Any], console: Console, *, full: bool = False) -> None:
-    """Print the verdict, and each cause with its next command, which neighbours may share. `full`: also effects of nodes."""
+    """Print the verdict and each cause with its suggested command, which adjacent causes may share.
+
+    `full` also prints the effects of node failures.
+    """
     causes = _list_causes(data)
     _show_verdict(data, console, full=full, rounds="" if full else data.get("rounds", ""))
     rows = _causes_first([row for row in unhealthy(data) if "follows" not in row] if full else fold_findings(causes))
@@ -122,13 +125,13 @@ def _show_unchecked(data: dict[str, Any], console: Console) -> None:
 
 
 def drift(data: dict[str, Any], options: Options) -> None:
-    """What `status --drift` found, by layer."""
+    """Print the differences that `sloth status --drift` found, by layer."""
     only_manifests = all(row["layer"] == "manifests" for row in data["drift"])
     show_drift(data, stdout(options), with_options("sloth reconcile --dry-run" if only_manifests else "sloth plan", options))
 
 
 def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan") -> None:
-    """The same on this console."""
+    """Print the table of drift to `console`, and suggest the command `then`."""
     rows = data["drift"]
     if not rows:
         console.print(f"{data['cluster']}: no drift")
@@ -144,7 +147,7 @@ def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan")
 
 
 def service(data: dict[str, Any], options: Options) -> None:
-    """Lines for `sloth status` of a managed cluster: its state at the cloud, its fee and its support."""
+    """Print the `sloth status` lines of a managed cluster: its state at the cloud, its fee and its support."""
     if managed := data.get("managed"):
         lines = [
             f"{managed['service']}: {managed['state']}, Kubernetes {data['kubernetes']}",
@@ -154,20 +157,20 @@ def service(data: dict[str, Any], options: Options) -> None:
 
 
 def show_rounds(data: dict[str, Any], options: Options) -> None:
-    """Print the line of `sloth status` with the last round and the next window."""
+    """Print the `sloth status` line with the last maintenance run and the next window."""
     if rounds := data.get("maintenance"):
         print_sentences(stdout(options), f"maintenance: {rounds['summary']}")
 
 
 def installed(data: dict[str, Any], options: Options) -> None:
-    """One line for `sloth status`: the addons and their versions."""
+    """Print the `sloth status` line that lists the addons and their versions."""
     if data["addons"]:
         text = ", ".join(f"{name} {version}" for name, version in data["addons"].items())
         print_sentences(stdout(options), f"addons: {text}")
 
 
 def ingress(data: dict[str, Any], options: Options) -> None:
-    """One line for `sloth status`: where this machine reaches the cluster's ingress."""
+    """Print the `sloth status` line with the addresses at which this machine reaches the cluster's ingress."""
     addresses = data.get("ingress")
     if addresses:
         there = ", ".join(f"{scheme}://{place}" for scheme, place in addresses.items() if place)
@@ -176,7 +179,7 @@ def ingress(data: dict[str, Any], options: Options) -> None:
 
 
 def _summarize_backups(data: dict[str, Any]) -> str:
-    """Return the line about backups. Why they are at risk is left to the findings, if there are any."""
+    """Return the status line about backups. The findings, if there are any, explain why the backups are at risk."""
     known = data["backup"]
     answer = f"restore without this machine: {'ready' if known['protected'] else 'at risk'}"
     if not known["protected"] and known["state"] == "whole" and not _list_backup_problems(data):
@@ -202,7 +205,7 @@ def _list_backup_problems(data: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def proven(data: dict[str, Any], options: Options) -> None:
-    """Lines for `status -v`: the last backup, verification, restore and drill, and whether a restore elsewhere is safe."""
+    """Print for `status -v` the last backup, verification, restore and drill, and whether a restore elsewhere is safe."""
     known = data.get("backup")
     if not known:
         return

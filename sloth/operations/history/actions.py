@@ -1,4 +1,4 @@
-"""Reads what all nodes have kept, in one round trip each."""
+"""Reads the resource usage history from all nodes, in one round trip per node."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ class _ReadHistory:
 
 @dataclass(frozen=True)
 class Kept:
-    """By node: `unread` says why it gave nothing, `kubelets` has the settings of its kubelet that are not the default."""
+    """The usage history of all nodes.
+
+    By node, `unread` says why it sent no data, and `kubelets` has the non-default kubelet settings.
+    """
 
     history: History
     unread: Mapping[str, str]
@@ -49,7 +52,7 @@ class Kept:
 
 
 def read_history(options: Options, seconds: int = SPAN) -> Kept:
-    """Takes no lock and writes no log. Raises SlothError."""
+    """Read the last `seconds` of every node's usage history. Takes no lock and writes no log. Raises SlothError."""
     options, phase = replace(options, log_file=False), _ReadHistory(lambda _: ask_history(seconds))
     with run_context(options, known_spec(options), _HISTORY, lock=False, quiet=True) as context:
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))

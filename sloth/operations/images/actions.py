@@ -1,4 +1,4 @@
-"""The work of `sloth images`."""
+"""Implements `sloth images`, which loads, lists and removes container images on the nodes."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _REMOVE = Command("images-remove", INDEPENDENT, on_managed=NO_IMAGES)
 def _run(
     options: Options, command: Command, phases: Callable[[Tools], list[Phase]], then: Callable[[KeptImages], None] | None = None
 ) -> Cluster:
-    """Run phases on the running nodes, `then` update the kept archives; only that needs the lock. Raises SlothError."""
+    """Run `phases` on the running nodes, and call `then` to update the kept archives. Only `then` needs the lock.
+
+    Raises SlothError.
+    """
     with run_context(options, known_spec(options), command, lock=then is not None) as context:
         cluster = context.run([*connect_phases(context.tools), *phases(context.tools)], context.cluster(as_recorded=True))
         if then:
@@ -110,7 +113,7 @@ def remove_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
 
 @dataclass(frozen=True)
 class _Announce:
-    """Refuse an image that nobody has, or say where it is deleted."""
+    """Phase that rejects an image that was never loaded, or else announces from where the image will be deleted."""
 
     image: str
     nodes: Sequence[str]

@@ -18,7 +18,7 @@ Announce = Annotated[bool, data_loss_flag("List the copies first. The command ne
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth images`."""
 
     @verb(group, "load")
     def load(options: Options, images: Images, *, node: Nodes = None) -> Outcome:

@@ -1,4 +1,4 @@
-"""Carries over the values of a Helm chart, with a reference in place of each that may be a secret."""
+"""Imports the values of a Helm chart, and replaces each value that may be a secret with a reference."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _BESIDE_A_NAME = ("operator", "effect", "value", "values", "name", "secretName",
 
 
 def carry_values(draft: Draft, addon: Place, values: Setting) -> None:
-    """Set the values. A chart that lacks any is disabled, because its defaults may be more open, or have a known password."""
+    """Copy a chart's values into the addon.
+
+    If any value is missing, the addon is disabled, because the chart's defaults may be less restrictive or have a known password.
+    """
     name = draft.get(addon)["name"]
     withheld = _find_withheld(draft, values)
     is_whole = bool(values.fields) or not values
@@ -53,7 +56,7 @@ def carry_values(draft: Draft, addon: Place, values: Setting) -> None:
 
 
 def may_have_secret(draft: Draft, values: Setting) -> bool:
-    """Whether a chart would get a reference in place of any of these values."""
+    """Return whether any of these chart values may be a secret, and would therefore be replaced with a reference."""
     return bool(_find_withheld(draft, values))
 
 

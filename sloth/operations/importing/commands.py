@@ -1,4 +1,4 @@
-"""Carries over shell commands that cannot hold a secret. No pattern finds every password, as in `echo a:b | chpasswd`."""
+"""Imports only shell commands that cannot hold a secret, since no pattern finds every password (`echo a:b | chpasswd`)."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _WHY = "a command may hold a password, have a relative path or belong to the old
 
 
 def carry_commands(draft: Draft, profile: Profile, commands: Setting, when: str) -> None:
-    """Add a list of commands as one script, or none of them: later ones rely on earlier ones."""
+    """Add the commands to the profile as one script.
+
+    Either all or none are added, because later commands rely on earlier ones.
+    """
     lines = [command.text.strip() for command in commands]
     parts = [part.strip() for line in lines for part in re.split("&&|;|\n", line)]
     if all(_HARMLESS.fullmatch(part) and not re.search("k[03]s", part) for part in parts):

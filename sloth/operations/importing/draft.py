@@ -1,4 +1,4 @@
-"""A spec in the making, in which every value knows the settings that it came from.
+"""Holds the spec that an import is building. Every value remembers the source settings from which it came.
 
 A setting counts as carried over only while a value that names it as its source is in the spec. So a format cannot drop one in
 silence: what it overlooks, and what validation removes, is left for the report.
@@ -22,7 +22,7 @@ MIN_SECRET = 6  # characters; shorter ones are part of other words by chance
 
 @dataclass(frozen=True)
 class Item:
-    """An item of a list, by a key that stays when earlier items are removed."""
+    """Identifies a list item by a key that stays valid when earlier items are removed."""
 
     key: Hashable
 
@@ -31,7 +31,7 @@ Place: TypeAlias = tuple[str | Item, ...]
 
 
 def at(path: str, *more: str | Item) -> Place:
-    """Return the place of a path with dots below `spec`."""
+    """Return the location in the draft of a dotted path below `spec`."""
     return ("spec", *path.split("."), *more)
 
 
@@ -46,7 +46,7 @@ class Entry:
 
 
 class Draft:
-    """Collects the values of a spec, and what is to be said about the other settings."""
+    """Collects the values of the new spec, and the reasons why other settings were not imported."""
 
     def __init__(self, roots: Sequence[Setting]) -> None:
         self.roots = roots
@@ -62,7 +62,7 @@ class Draft:
         self.secrets = {secret for secret in found if len(secret) >= MIN_SECRET}
 
     def put(self, place: Place, value: Any, *sources: Setting, fallback: Any = None, restricts: bool = False) -> bool:
-        """Set a value that says all that its sources say; return whether it is set. The first value for a place stays."""
+        """Set a value that fully represents `sources`, and return whether it was set. The first value for a location wins."""
         given = [source for source in sources if source.file]
         why = self._find_objection(place, value, sources)
         if not why:
@@ -76,15 +76,15 @@ class Draft:
         return False
 
     def copy(self, place: Place, setting: Setting, fallback: Any = None) -> bool:
-        """Set the text of a setting, if it is given."""
+        """Copy the text of a setting into the spec, if the setting is present."""
         return self.put(place, setting.text, setting, fallback=fallback)
 
     def append(self, place: Place, value: Any, *sources: Setting) -> bool:
-        """Add an item to a list, once."""
+        """Append an item to a list in the spec, unless the list already has that item."""
         return self.put((*place, Item(repr(value))), value, *sources)
 
     def copy_all(self, place: Place, settings: Setting) -> None:
-        """Add the texts of a list."""
+        """Append the text of each item of `settings` to a list in the spec."""
         for setting in settings:
             self.append(place, setting.text, setting)
 
@@ -93,30 +93,30 @@ class Draft:
         return self.entries[place].value if place in self.entries else None
 
     def lose(self, why: str, *settings: Setting) -> None:
-        """Say why settings are not carried over. That holds even if they are also the source of a value."""
+        """Record why `settings` are not imported. The reason applies even if a setting is also the source of a value."""
         for setting in settings:
             if setting:
                 self.lost.setdefault(setting, setting.unknown or why)
 
     def skip(self, why: str, *settings: Setting) -> None:
-        """Say why settings need no field. They are listed apart."""
+        """Record why `settings` need no field in the spec. The report lists such settings separately."""
         for setting in settings:
             self.unneeded.setdefault(setting, why)
 
     def skip_same(self, parent: Setting, values: dict[str, str | int | bool]) -> None:
-        """Skip the settings that have these values, with which they ask for what sloth does anyway."""
+        """Skip the settings that have the given `values`, because those values ask for what sloth does anyway."""
         for path, value in values.items():
             setting = parent[path]
             if setting.switch is value or setting.text == str(value):
                 self.skip("sloth does the same", setting)
 
     def note(self, text: str) -> None:
-        """Name a difference that belongs to no written setting, such as another default."""
+        """Add a note about a difference that belongs to no written setting, such as a different default."""
         if text not in self.notes:
             self.notes.append(text)
 
     def remove(self, place: Place, why: str) -> None:
-        """Take a value out, with all below it."""
+        """Remove a value and everything below it from the spec, and record the reason."""
         fallback = self.entries[place].fallback
         for other in [other for other in self.entries if other[: len(place)] == place]:
             entry = self.entries[other]
@@ -132,7 +132,7 @@ class Draft:
             self.on_removal.pop(place)()
 
     def build(self) -> tuple[dict[str, Any], dict[Path, Place]]:
-        """Return the spec, and the place of each of its paths."""
+        """Return the spec, and a map from each path of the spec to its location in the draft."""
         nested: dict[Any, Any] = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {}}
         for place, entry in self.entries.items():
             parent = nested

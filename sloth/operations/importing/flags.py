@@ -13,7 +13,7 @@ _FLAG = re.compile(r"--([a-z][a-z0-9-]*)(?:=(.*))?", re.DOTALL)
 
 
 def split_flags(lines: Iterable[Setting]) -> Flags:
-    """Split texts such as `--a=1 --b 2 --c`. A value may be the next text."""
+    """Split command lines such as `--a=1 --b 2 --c` into flags. A flag's value may be in the next item of `lines`."""
     flags: Flags = []
     words = [(word, line) for line in lines for word in _split_words(line)]
     while words:

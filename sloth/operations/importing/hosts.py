@@ -1,4 +1,4 @@
-"""Builds the pools of existing hosts, and the way to log in to them."""
+"""Adds the pools of existing hosts to the draft, together with their SSH login settings."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Host(Profile):
     private_address: Setting = field(default_factory=Setting)
 
     def carry_node_ip(self, draft: Draft, address: Setting) -> None:
-        """Take it as the private address, unless the host has another."""
+        """Use `address` as the host's private address, unless the host already has a different private address."""
         if address.text and not address.unknown and not self.private_address:
             self.private_address = address
         elif address.text in ("", self.address.text, self.private_address.text):

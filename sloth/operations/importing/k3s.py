@@ -1,4 +1,4 @@
-"""Carries over the flags and files of K3s itself, which several tools pass on."""
+"""Imports the flags and configuration files of K3s itself, which several tools pass through."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def list_config_flags(config: Setting) -> Flags:
 
 
 def carry_flags(draft: Draft, node: Profile, flags: Flags) -> None:
-    """Set what the flags of one node say about it and about the cluster."""
+    """Import the K3s flags of one node into the settings of that node and of the cluster."""
     last = Setting(dict(flags))
     kubernetes.carry_ranges(draft, last["cluster-cidr"], last["service-cidr"], last["cluster-domain"])
     for name, value in flags:
@@ -83,7 +83,7 @@ def _carry_config_key(draft: Draft, name: str, value: Setting) -> None:
 
 
 def carry_proxy_arguments(draft: Draft, arguments: Setting) -> None:
-    """Set what flags of kube-proxy say."""
+    """Import the kube-proxy flags that set the proxy mode and the NodePort addresses."""
     for name, value in split_assignments(arguments):
         if name == "proxy-mode":
             kubernetes.carry_proxy_mode(draft, value)

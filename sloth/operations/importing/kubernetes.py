@@ -1,4 +1,4 @@
-"""What several tools say alike about Kubernetes itself."""
+"""Imports the Kubernetes settings that several tools have in common."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ _LOGIN_FLAGS = ("oidc-", "authentication-", "authorization-")
 
 
 def make_label(text: str) -> str:
-    """Turn a text into a name that clusters, pools and hosts can have."""
+    """Convert a text to a valid name for a cluster, pool or host."""
     letters = "".join(letter for letter in unicodedata.normalize("NFKD", text) if not unicodedata.combining(letter))
     return re.sub("[^a-z0-9]+", "-", letters.lower())[:30].strip("-")
 
 
 def carry_name(draft: Draft, name: Setting, default: str) -> None:
-    """Name the cluster, unless the user has."""
+    """Set the cluster's name from the old configuration, unless the user gave a name on the command line."""
     draft.is_named = bool(draft.get(NAME) or name.text)
     if draft.get(NAME):
         draft.skip("the command line names the cluster", name)
@@ -48,7 +48,7 @@ def carry_name(draft: Draft, name: Setting, default: str) -> None:
 
 
 def carry_version(draft: Draft, distribution: str, version: Setting) -> None:
-    """Set the distribution, and the same minor version while that has standard support; else the newest."""
+    """Set the distribution and the version: the old minor version if it still has standard support, else the newest."""
     draft.put(DISTRIBUTION, distribution)
     minors = list_supported_minors(distribution)
     found = re.search(r"(?<![0-9.])(1\.[0-9]{1,3})(\.[0-9])?", version.text)
@@ -62,7 +62,10 @@ def carry_version(draft: Draft, distribution: str, version: Setting) -> None:
 
 
 def fit_version(draft: Draft) -> None:
-    """Lower the version to the newest that the addons support. The old cluster's stays unless an addon is known to fail there."""
+    """Lower the Kubernetes version to the newest that the addons support.
+
+    The old cluster's version stays unless an addon is known to fail on that version.
+    """
     wanted = draft.entries[VERSION]
     entries = [entry.value for place, entry in draft.entries.items() if place[:-1] == at("addons")]
     names = [draft.get(at("network.cni")), *(entry["name"] for entry in entries if entry.get("enabled") is not False)]
@@ -107,7 +110,7 @@ def carry_ranges(draft: Draft, pods: Setting, services: Setting, domain: Setting
 
 
 def carry_pod_network(draft: Draft, name: str, *sources: Setting) -> None:
-    """Choose the pod network for another tool's name of one."""
+    """Choose sloth's pod network from `name`, which is the pod network's name in the old tool."""
     if name in ("calico", "cilium"):
         draft.put(at("network.cni"), name, *sources)
     elif name in ("custom", "cni", "none"):
@@ -161,7 +164,10 @@ def carry_feature_gates(draft: Draft, gates: dict[str, bool | None], *sources: S
 
 
 def carry_access(draft: Draft, field: str, networks: Setting) -> None:
-    """Set who reaches SSH or the API. If no network can be read, nobody does: the default would let this machine in."""
+    """Set the networks that may reach SSH or the API.
+
+    If no network can be read, nobody is allowed, because the default would allow this machine.
+    """
     usable = [network for network in networks if _is_network(network.text)]
     draft.lose("it is not a network in CIDR form", *(network for network in networks if network not in usable))
     texts = list(dict.fromkeys(network.text for network in usable))
@@ -189,7 +195,7 @@ def carry_proxy(draft: Draft, variables: Setting) -> None:
 
 
 def add_addon(draft: Draft, name: str, *sources: Setting, **fields: Any) -> Place:
-    """Add an addon of the catalogue, and return its place."""
+    """Add an addon from the catalogue, and return its location in the draft."""
     place = at("addons", Item(name))
     draft.put(place, {"name": name, **fields}, *sources)
     return place
@@ -212,7 +218,7 @@ def carry_virtual_ip(draft: Draft, address: Setting, *sources: Setting) -> bool:
 
 
 def carry_endpoint(draft: Draft, address: Setting) -> None:
-    """Put the name under which the old API is reached into the new certificate."""
+    """Add the name or address of the old API to the new API certificate."""
     if draft.append(SANS, address.text, address):
         draft.note("the API's old name or address is only in extraSANs; set kubernetes.api.hostname once a name leads here")
 

@@ -37,7 +37,7 @@ _KUBELET_MAPS = {"kube-reserved": "kubeReserved", "system-reserved": "systemRese
 
 @dataclass(eq=False)
 class Profile:
-    """The settings of a node or a pool, by their places within a pool."""
+    """The settings of a node or a pool, each with its location within a pool of the spec."""
 
     role: str
     sources: list[Setting]  # that say that it exists, and with which role
@@ -45,7 +45,7 @@ class Profile:
     schedulable: bool = False
 
     def put(self, place: Place, value: Any, *sources: Setting) -> None:
-        """Set a value, if any of its sources is written."""
+        """Set a value, if any of its `sources` is present in the old files."""
         if any(source or source.value == "" for source in sources):
             self.values.append((place, value, sources))
 
@@ -75,7 +75,7 @@ class Profile:
                 self.add_taint(text.strip(), taint)
 
     def carry_node_ip(self, draft: Draft, address: Setting) -> None:
-        """Account for the address that a flag gives the node. Under sloth, a node has its address in the mesh."""
+        """Skip the address that a flag gives the node, because a node of sloth uses its mesh address."""
         draft.skip(MESH, address)
 
     def add_kubelet_flags(self, draft: Draft, flags: Flags) -> None:
@@ -112,7 +112,7 @@ _Node = TypeVar("_Node", bound=Profile)
 
 
 def fit_quorum(members: int) -> int:
-    """Return the largest size of a control plane that needs no further machine."""
+    """Return the largest valid number of control-plane nodes that does not exceed `members`, and at least 1."""
     return max(size for size in CONTROL_PLANE_SIZES if size <= max(members, 1))
 
 
@@ -130,7 +130,7 @@ def group_nodes(draft: Draft, nodes: Sequence[_Node]) -> list[list[_Node]]:
 
 
 def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Setting | None = None) -> Place:
-    """Add a pool with the settings that the profiles share, and return its place."""
+    """Add a pool with the settings that the profiles share, and return its location in the draft."""
     role = profiles[0].role
     name = name or Setting()
     label = "" if draft.has_secret("name", name.text) else make_label(name.text)
@@ -152,7 +152,7 @@ def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Set
 
 
 def carry_autoscaling(draft: Draft, pool: Place, limits: dict[str, int | None], count: Setting, *sources: Setting) -> bool:
-    """Set a pool's limits, and return whether they are set. If validation refuses them, the pool keeps its size."""
+    """Set a pool's autoscaling limits, and return whether they were set. If validation rejects them, the pool keeps its size."""
     if not draft.put((*pool, "autoscale"), limits, *sources):
         return False
     draft.skip("the pool starts at `autoscale.min`, and grows as needed", count)

@@ -1,4 +1,4 @@
-"""Reads YAML as people keep it: with anchors, merge keys, several documents and encrypted values."""
+"""Reads hand-written YAML files, including anchors, merge keys, multiple documents and encrypted values."""
 
 from __future__ import annotations
 
@@ -48,7 +48,10 @@ def read_documents(text: str, file: str, variables: Variables | None = None, *, 
 
 
 def read_embedded(setting: Setting) -> Setting:
-    """Return the map that a text holds as YAML. If it holds anything else, the result is unknown."""
+    """Parse a setting's text as a YAML map, and return the map.
+
+    If the text holds anything else, the setting is marked unknown.
+    """
     if not setting or not setting.is_scalar:
         return setting
     try:
@@ -67,7 +70,7 @@ def read_embedded(setting: Setting) -> Setting:
 
 
 class _Builder:
-    """Converts nodes to settings. Each use of an anchor gets its own, because it may be carried over in only one place."""
+    """Converts YAML nodes to settings. Each use of an anchor gets its own setting, because only one use may be imported."""
 
     def __init__(self, file: str, variables: Variables | None, ansible: bool) -> None:
         self._file = file
@@ -128,7 +131,7 @@ class _Builder:
 
 
 def _resolve_as_ansible(word: str) -> Any:
-    """Read a plain word as PyYAML does, for which `y` is a letter."""
+    """Resolve an unquoted YAML scalar as PyYAML does, which reads `y` as a string and not as a boolean."""
     tag = yaml.resolver.Resolver().resolve(yaml.ScalarNode, word, (True, False))  # type: ignore[no-untyped-call]
     try:
         return yaml.safe_load(word) if tag.removeprefix(TAG) in ("null", "bool", "int", "float") else word

@@ -1,4 +1,4 @@
-"""Lists the settings that are not in the spec, by place and name. Values are left out: any of them may be a secret."""
+"""Lists the settings that were not imported, by file, line and name. Values are omitted, because any may be a secret."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Report:
     notes: list[str]
 
     def list_lines(self, *, whole: bool) -> Iterator[str]:
-        """Yield the report as text. `whole`: also the settings that need no field."""
+        """Yield the lines of the report. With `whole`, also list the settings that need no field in the spec."""
         sections: dict[str, list[str] | list[Omission]] = {
             "Not carried over": self.lost,
             "To check": self.notes,
@@ -47,7 +47,7 @@ class Report:
 
 
 def build_report(draft: Draft) -> Report:
-    """Account for every setting of the files."""
+    """Build the import report, which accounts for every setting in the old files."""
     carried = {source for entry in draft.entries.values() for source in entry.sources}
     accounted = {*carried, *draft.lost, *draft.unneeded}
     lost: set[Omission] = set()
@@ -77,7 +77,7 @@ def build_report(draft: Draft) -> Report:
 
 
 def _is_untranslated_block(setting: Setting, accounted: set[Setting]) -> bool:
-    """Whether it has several values, and nothing is to be said about any of them but that it was not translated."""
+    """Return whether the setting holds several values, all untranslated and with nothing else to report."""
     content = list(setting.walk())
     if any(inner in accounted or inner.parts or inner.replaced or inner.unknown or inner.remark for inner in content):
         return False
@@ -95,5 +95,5 @@ def _describe(setting: Setting, reason: str) -> Omission:
 
 
 def _clean(text: str) -> str:
-    """Make a text fit for one line of a comment, which a line break in a key would end."""
+    """Redact a text and make it safe for a one-line comment, which a line break in a key would otherwise end."""
     return "".join(letter if letter.isprintable() else " " for letter in redact(text.replace(UNKNOWN, "…")))

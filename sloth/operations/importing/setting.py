@@ -1,4 +1,4 @@
-"""The values of another tool's files, each with its place."""
+"""Represents the values in another tool's files, each with its file and line."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _SWITCHES = {"true": True, "yes": True, "on": True, "1": True, "false": False, "
 
 @dataclass(eq=False)
 class Setting:
-    """A scalar, a dict of settings or a list of settings. Reading one does not count as carrying it over: see `Draft`."""
+    """A scalar, a dict of settings or a list of settings. Reading a setting does not mark it as imported: see `Draft`."""
 
     value: Any = None
     name: str = ""
@@ -30,7 +30,7 @@ class Setting:
         return bool(self.unknown) or self.value not in (None, "", [], {})
 
     def __getitem__(self, path: str) -> Setting:
-        """Return the setting at a path with dots, or an empty one."""
+        """Return the setting at a dotted path, or an empty setting if the path does not exist."""
         found = self
         for key in path.split("."):
             spellings = {name.lower(): name for name in found.fields} if found.ignores_case else {}
@@ -38,7 +38,7 @@ class Setting:
         return found
 
     def __iter__(self) -> Iterator[Setting]:
-        """Yield the items of a list, or a single value as the only one."""
+        """Yield the items of a list, or this setting itself if it is a single value."""
         if isinstance(self.value, list):
             yield from self.value
         elif self:
@@ -68,7 +68,7 @@ class Setting:
 
     @property
     def switch(self) -> bool | None:
-        """True or false in any usual spelling."""
+        """The value as a boolean, from any usual spelling such as `yes` or `off`; otherwise None."""
         return self.value if isinstance(self.value, bool) else _SWITCHES.get(self.text.strip().lower())
 
     def children(self) -> list[Setting]:
@@ -82,7 +82,7 @@ class Setting:
             yield from child.walk()
 
     def plain(self) -> Any:
-        """Return the data without places."""
+        """Return the value as plain Python data, without file and line information."""
         if isinstance(self.value, dict):
             return {key: child.plain() for key, child in self.value.items()}
         return [child.plain() for child in self.value] if isinstance(self.value, list) else self.value
@@ -98,7 +98,7 @@ class Setting:
 
 
 def build_setting(value: Any, name: str, file: str, line: int) -> Setting:
-    """Wrap data that stands on one line."""
+    """Wrap plain data in a setting. All nested values get the same file and line."""
     if isinstance(value, dict):
         value = {str(key): build_setting(inner, f"{name}.{key}", file, line) for key, inner in value.items()}
     elif isinstance(value, (list, tuple)):

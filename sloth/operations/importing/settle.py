@@ -24,7 +24,10 @@ _KUBELET_PAIRS = (
 
 
 def settle(draft: Draft) -> dict[str, Any]:
-    """Remove what validation refuses, and return the spec. Raises ConfigError if no cluster, or a more open one, is left."""
+    """Remove the values that validation rejects, and return the spec.
+
+    Raises ConfigError if no cluster, or only a less restricted cluster, is left.
+    """
     if not any(place[:2] == ("spec", "pools") for place in draft.entries):
         raise ConfigError("import/impossible", "the file has no node with a role that sloth knows", hint="sloth init --help")
     fit_version(draft)
@@ -50,7 +53,10 @@ def settle(draft: Draft) -> dict[str, Any]:
 
 
 def _remove_halves(draft: Draft) -> None:
-    """Remove each setting of a kubelet whose partner was refused: with the partner's default, the kubelet may not start."""
+    """Remove each kubelet setting whose paired setting was rejected.
+
+    With the default for that pair, the kubelet may not start.
+    """
     for place in list(draft.entries):
         if "kubelet" not in place:
             continue
@@ -63,7 +69,7 @@ def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple
     marked: dict[str, Place] = {}
 
     def mark_up(value: Any, path: Path, place: Place) -> Tree:
-        """Give each value a line of its own: errors name lines, not paths."""
+        """Give each value its own line number, because validation errors name lines and not paths."""
         place = places.get(path, place)
         mark = Mark(_FILE, len(marked) + 1, 1)
         marked[str(mark)] = place
@@ -81,7 +87,7 @@ def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple
 
 
 def _is_cause(draft: Draft, place: Place, problem: SlothError) -> bool:
-    """Whether the problem goes with this entry. Some rules name only the list that has it."""
+    """Return whether removing this entry makes the problem disappear. Some rules name only the list that holds the entry."""
     trial = Draft([])
     trial.entries = dict(draft.entries)
     trial.remove(place, "")
@@ -89,7 +95,7 @@ def _is_cause(draft: Draft, place: Place, problem: SlothError) -> bool:
 
 
 def _find_culprit(draft: Draft, place: Place, problem: SlothError) -> Place | None:
-    """Choose the entry to remove: the one at the place, else its cause below it, else the nearest above it."""
+    """Choose the entry to remove: the entry at the problem's location, else the cause below it, else the nearest entry above."""
     if place in ((), ("spec",), ("spec", "pools")):
         return None
     below = [other for other in reversed(draft.entries) if other[: len(place)] == place]

@@ -1,4 +1,4 @@
-"""Fills in `$NAME`, `${NAME}` and `${NAME:-default}`, as k0sctl does, and `envsubst` for the other tools."""
+"""Substitutes `$NAME`, `${NAME}` and `${NAME:-default}`, as k0sctl does and as `envsubst` does for the other tools."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ _STAND_IN = re.compile("\ue000([0-9]+)\ue001")
 
 
 def may_be_secret(name: str, value: str) -> bool:
-    """Whether a variable of the environment must not be filled in."""
+    """Return whether an environment variable may hold a secret, and therefore must not be substituted."""
     return is_secret_name(name) or ("/" not in value and "-" not in value and looks_random(value))
 
 
 class Variables:
-    """The variables of one file. They are filled in after parsing, so that a missing one costs only its own setting."""
+    """The environment variables in one file.
+
+    They are substituted after parsing, so a missing variable affects only its own setting.
+    """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._environment = environment
@@ -27,7 +30,7 @@ class Variables:
         self.used: set[str] = set()  # the values that came from the environment
 
     def hide(self, text: str) -> str:
-        """Replace each variable with a word that YAML allows anywhere, which `${` is not."""
+        """Replace each variable with a placeholder that is valid anywhere in YAML, unlike `${`."""
 
         def remember(found: re.Match[str]) -> str:
             number = str(len(self._found))
@@ -37,7 +40,7 @@ class Variables:
         return _VARIABLE.sub(remember, text)
 
     def fill(self, text: str) -> tuple[str, str]:
-        """Return a scalar with its variables' values, and why any is missing."""
+        """Return the text with its variables substituted, and the reason why a value is missing, or ""."""
         problems = []
 
         def replace(stand_in: re.Match[str]) -> str:

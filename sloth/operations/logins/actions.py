@@ -1,4 +1,4 @@
-"""The work of `sloth kubeconfig --user`, `--group` and `--oidc`."""
+"""Implements `sloth kubeconfig --user`, `--group` and `--oidc`."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 @dataclass(frozen=True)
 class Kubeconfig:
-    """A kubeconfig with one context. `facts` are for JSON, `notes` say the same to people."""
+    """A kubeconfig with one context. `facts` go into the JSON output, and `notes` state the same facts as text."""
 
     record: Record
     context: str
@@ -63,7 +63,7 @@ def create_login(
 
 
 def create_oidc_login(options: Options, *, namespace: str = "") -> Kubeconfig:
-    """One kubeconfig for everybody whom the spec's provider knows. Raises SlothError."""
+    """Create one kubeconfig for all users of the spec's OIDC provider. Raises SlothError."""
     refuse_managed(known_spec(options).spec, NO_LOGINS)
     oidc = known_spec(options).spec.access.oidc
     record, admin = load_admin_kubeconfig(options)
@@ -77,7 +77,7 @@ def create_oidc_login(options: Options, *, namespace: str = "") -> Kubeconfig:
 
 
 def _issue_on_record(options: Options, client: Client, login: Login, cluster: str) -> Issued:
-    """What cannot be logged is not issued."""
+    """Issue the certificate and write an audit log entry. No certificate is issued if the entry cannot be written."""
     request = name_request(login)
     change = describe_change("create", "logins", login.user, cluster=cluster, server=client.connection.server)
     asked = {"groups": list(login.groups), "seconds": login.seconds, "request": request}
@@ -92,7 +92,10 @@ def _describe(issued: Issued) -> dict[str, str]:
 
 
 def _write(admin: str, user: str, entry: dict[str, Any], namespace: str) -> tuple[str, str]:
-    """Return the context and the text. No name of a cluster has an `@`, so the administrator's entries are never hit."""
+    """Return the context name and the text of a user's kubeconfig.
+
+    The name contains `@`, which no cluster name does, so it never collides with the administrator's entries.
+    """
     cluster = load(admin)["clusters"][0]
     name = f"{user}@{cluster['name']}"
     context = {"cluster": cluster["name"], "user": name, **({"namespace": namespace} if namespace else {})}

@@ -1,4 +1,4 @@
-"""A client certificate from the cluster's own signer (kubernetes.io, "Certificates and Certificate Signing Requests").
+"""Obtains a client certificate from the cluster's signer (kubernetes.io, "Certificates and Certificate Signing Requests").
 
 The key is made here and is sent nowhere. The authority's key stays on the nodes.
 """
@@ -42,13 +42,16 @@ class Issued:
 
 
 def name_request(login: Login) -> str:
-    """The API server's log has the name of a request, not its content, so the name says for whom it is."""
+    """Return a name for the signing request that identifies the user.
+
+    The API server logs only a request's name, not its content.
+    """
     words = re.sub(r"[^a-z0-9]+", "-", login.user.lower()).strip("-")
     return "-".join(filter(None, ["sloth-login", words, secrets.token_hex(4)]))
 
 
 def issue_certificate(client: Client, login: Login, name: str) -> Issued:
-    """Create, approve and read the request, which Kubernetes deletes after an hour. Raises KubernetesError."""
+    """Create, approve and read a certificate signing request, which Kubernetes deletes after an hour. Raises KubernetesError."""
     key = ec.generate_private_key(ec.SECP256R1())
     client.create(_describe_request(login, name, key))
     approved = {"type": "Approved", "status": "True", "reason": "SlothKubeconfig", "message": "Approved by sloth kubeconfig."}

@@ -1,4 +1,4 @@
-"""Whom a login is for, and for how long. Checked before the cluster is asked."""
+"""Validates the user, the groups and the lifetime of a login before the cluster is contacted."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _COMPONENTS = (
 
 @dataclass(frozen=True, kw_only=True)
 class Login:
-    """What a certificate shall say."""
+    """The user, the groups and the lifetime of a requested client certificate."""
 
     user: str
     groups: tuple[str, ...]
@@ -30,7 +30,10 @@ class Login:
 
 
 def check_login(user: str | None, groups: Sequence[str], ttl: float, oidc: OidcSpec | None) -> Login:
-    """A login for a group alone gets a random user, by which audit logs tell it from others. Raises UsageError."""
+    """Validate the names and return the login.
+
+    A login with only groups gets a random user name, so that audit logs can tell it from other logins. Raises UsageError.
+    """
     unique = tuple(dict.fromkeys(groups))
     if len(unique) > _MOST_GROUPS:
         raise _refuse(f"a login can have at most {_MOST_GROUPS} groups, not {len(unique)}")

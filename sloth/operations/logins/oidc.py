@@ -15,7 +15,10 @@ _INSTALL = "This login needs kubelogin: kubectl krew install oidc-login (https:/
 
 
 def describe_user(oidc: OidcSpec, warn: Callable[[str], None]) -> dict[str, Any]:
-    """It has no secret. Raises CredentialsError if the provider's authority cannot be read."""
+    """Return the kubeconfig user entry for OIDC, which holds no secret.
+
+    Raises CredentialsError if the provider's CA cannot be read.
+    """
     authority = oidc.read_authority()
     scopes = oidc.choose_scopes(None if oidc.scopes else _ask_scopes(oidc.issuer, authority, warn))
     arguments = [
@@ -33,7 +36,10 @@ def describe_user(oidc: OidcSpec, warn: Callable[[str], None]) -> dict[str, Any]
 
 
 def _ask_scopes(issuer: str, authority: str, warn: Callable[[str], None]) -> list[str] | None:
-    """Those that the provider offers (OpenID Connect Discovery 1.0, section 3). It may refuse a login with others."""
+    """Return the scopes that the provider supports (OpenID Connect Discovery 1.0, section 3).
+
+    The provider may refuse a login with other scopes.
+    """
     try:
         rules = Rules(timeout=5.0, context=create_private_tls_context(authorities=authority) if authority else None)
         metadata = json.loads(read_url(f"{issuer.rstrip('/')}/.well-known/openid-configuration", rules, limit=1 << 20))

@@ -1,4 +1,4 @@
-"""Which roles RBAC binds to a login, without those that everybody has."""
+"""Lists the roles that RBAC binds to a login, except the roles that every user has."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _SHOWN = 20  # roles in the text
 
 @dataclass(frozen=True, kw_only=True, order=True)
 class Right:
-    """A role in a namespace, or in the whole cluster if that is empty. `subject`: `user NAME` or `group NAME`."""
+    """A role in a namespace, or in the whole cluster if `namespace` is empty. `subject` is `user NAME` or `group NAME`."""
 
     namespace: str
     role: str
@@ -24,7 +24,7 @@ class Right:
 
 
 def list_rights(client: Client, login: Login) -> list[Right]:
-    """Raises KubernetesError."""
+    """List the roles that are bound to the login's user or groups. Raises KubernetesError."""
     own = {("User", login.user), *(("Group", group) for group in login.groups)}
     found = {
         Right(
@@ -39,7 +39,7 @@ def list_rights(client: Client, login: Login) -> list[Right]:
 
 
 def require_member(client: Client, login: Login, tenant: str, rights: list[Right]) -> None:
-    """Raises UsageError unless the namespace is a tenant in which the login has a role; KubernetesError."""
+    """Check that `tenant` is a tenant in which the login has a role. Raises UsageError if not, or KubernetesError."""
     tenants = [each["metadata"]["name"] for each in client.list("namespaces", labels=TENANT_LABEL)]
     if tenant not in tenants:
         known = ", ".join(tenants) or "none"
@@ -54,7 +54,7 @@ def require_member(client: Client, login: Login, tenant: str, rights: list[Right
 
 
 def describe_rights(login: Login, rights: list[Right], cluster: str) -> list[str]:
-    """Lines for the administrator."""
+    """Return lines that show the administrator the login's permissions, or a command that grants a first permission."""
     if not rights:
         grant = ["sloth", "kube", "--cluster", cluster, "create", "rolebinding", f"view-{_simplify(login.user)}"]
         return ["it has no permissions yet; to let it look at the namespace `default`:", f"  {join([*grant, *_bind(login)])}"]
@@ -70,7 +70,7 @@ def _bind(login: Login) -> list[str]:
 
 
 def _simplify(name: str) -> str:
-    """The name of a binding is a part of a URL's path."""
+    """Replace `/` and `%` in a name, because the name of a role binding becomes part of a URL path."""
     return name.replace("/", "-").replace("%", "-")
 
 

@@ -1,4 +1,4 @@
-"""The work of `sloth maintain`."""
+"""Implements `sloth maintain`."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def send_test(options: Options, *, dry_run: bool = False) -> Outcome:
 
 
 def run_round(options: Options, *, dry_run: bool = False) -> Outcome:
-    """Do one round. The cluster's problems are no failure of it. Raises SlothError."""
+    """Perform one maintenance run. Problems of the cluster do not count as a failure of the run. Raises SlothError."""
     this = Round(options=replace(options, log_name=VERB), loaded=find_applied(options), dry_run=dry_run)
     spec = this.loaded.spec
     if not this.read_record().founded:
@@ -91,7 +91,7 @@ def _probe(this: Round, context: RunContext) -> View:
 
 
 def _is_watched(this: Round, view: View, *, is_skipped: bool) -> bool:
-    """Whether a person would hear of a problem. If not, the missing heartbeat must tell them."""
+    """Return whether a problem would be reported to a person. If not, the missing heartbeat must alert that person."""
     if is_skipped:
         return not this.state.at or view.now - this.state.at < _LONGEST_SKIP
     return _has_api(view) and not this.state.outbox
@@ -102,7 +102,7 @@ def _has_api(view: View) -> bool:
 
 
 def _look_after(this: Round, view: View) -> list[Problem]:
-    """Repair what may be repaired, and note the news. Returns the problems that are left."""
+    """Run the allowed repairs, queue messages about new and resolved problems, and return the remaining problems."""
     state, now = this.state, int(view.now)
     if is_interrupted(state, view.record):  # what is wrong now is the window's doing
         return []
@@ -115,7 +115,7 @@ def _look_after(this: Round, view: View) -> list[Problem]:
 
 
 def _note_blindness(this: Round, view: View | None) -> list[Problem]:
-    """Note that the round cannot judge the cluster, unless somebody else is sure to tell."""
+    """Queue a message that this run cannot assess the cluster, unless another node or the missing heartbeat will report it."""
     spec, own = this.loaded.spec, own_node()
     if view is None:
         this.state = read_newest([read_local_round(this.options, spec.name)])
@@ -133,7 +133,7 @@ def _note_blindness(this: Round, view: View | None) -> list[Problem]:
 
 
 def _deliver(this: Round) -> list[str]:
-    """Send the outbox as one message, and return that. What the webhook does not accept stays for the next round."""
+    """Send the outbox as one message, and return that message. If the webhook rejects it, the outbox stays for the next run."""
     state, spec = this.state, this.loaded.spec
     state.outbox = state.outbox[-_OUTBOX_LINES:]
     if not state.outbox:

@@ -1,4 +1,4 @@
-"""`sloth maintain`: one round of checks, repairs, updates and messages."""
+"""Defines `sloth maintain`, which performs one run of checks, repairs, updates and notifications."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Test = Annotated[bool, typer.Option("--test", help="Only send a test message and
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the command `sloth maintain`."""
 
     @verb(app, "maintain")
     def maintain(options: Options, *, dry_run: DryRun = False, test: Test = False) -> Outcome:

@@ -1,4 +1,7 @@
-"""Tells a person that a node cannot start its rounds. The state may be unreadable, so this uses the last start's spec."""
+"""Sends a notification when a node cannot start its maintenance runs.
+
+The state may be unreadable, so the spec of the last successful start is used.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ _PATIENCE = 900  # seconds; a newer sloth's `up` writes the state before it inst
 
 
 def note_start(home: Path, loaded: Loaded) -> None:
-    """Keep the spec, and tell that a failure is over."""
+    """Save the spec for later notifications, and announce the recovery if a failed start was reported."""
     with suppress(OSError, SlothError):  # a full disk or the webhook must not stop the round
         (home / _FAILED).unlink(missing_ok=True)
         file, text = home / _SPEC, json.dumps(dict(loaded.raw)).encode()
@@ -30,7 +33,7 @@ def note_start(home: Path, loaded: Loaded) -> None:
 
 
 def note_failed_start(home: Path, secrets: Path, error: SlothError) -> None:
-    """Tell a lasting failure once."""
+    """Record a failed start, and send one notification once the failure has lasted 15 minutes."""
     failed, told = home / _FAILED, home / _TOLD
     with suppress(OSError, ValueError, SlothError):  # the next start tries again
         if not failed.exists():

@@ -1,4 +1,4 @@
-"""The jobs of the window. Each is one run under the cluster's lock, and raises SlothError or Busy."""
+"""Runs the jobs of the maintenance window. Each job is one run under the cluster's lock, and raises SlothError or Busy."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from sloth.runtime.versions import available_versions, explain_unknown_patches
 
 @dataclass
 class Jobs:
-    """The work of one round in a window that ends at `end`."""
+    """The jobs of one maintenance run, in a window that ends at `end`."""
 
     this: Round
     end: float
@@ -56,7 +56,10 @@ class Jobs:
         jobs.get(job, self._defragment)()
 
     def check(self) -> str:
-        """Repeat the check of the unfinished job, and return what is awaited. If it passes, an update that is not due ends."""
+        """Repeat the health check of the unfinished job, and return the conditions that still fail.
+
+        If the check passes, an update that is no longer due is ended.
+        """
         with self.this.open_to_check() as context:
             leave_to_person(context.record)
             check = RepeatCheck(context.tools.distribution)
@@ -150,7 +153,7 @@ class Jobs:
 
 @contextmanager
 def _ensure_lock_file(context: RunContext) -> Iterator[None]:
-    """Lend a lock to a spec that has no file, so that its pins are checked and the new ones reach the record."""
+    """Give a spec that has no file a temporary lock file, so that its pins are checked and new pins are saved in the state."""
     loaded = context.loaded
     with with_temporary_lock(loaded, context.record.pins) as pinned:
         context.loaded = loaded if lock_path(loaded) else pinned
@@ -161,7 +164,7 @@ def _ensure_lock_file(context: RunContext) -> Iterator[None]:
 
 
 def _describe_missed_patches(context: RunContext, version: str) -> Iterator[str]:
-    """Yield the message's lines about patches that the window cannot find, or leaves to a person."""
+    """Yield notification lines about patches that the maintenance window cannot find, or leaves to a person."""
     loaded = context.loaded
     if is_minor(loaded.spec.kubernetes.version) and (reason := explain_unknown_patches(loaded, minor_text(version))):
         yield f"Could not look for patches of Kubernetes: {reason}. Next: sloth upgrade plan --to {minor_text(version)}"
@@ -170,7 +173,10 @@ def _describe_missed_patches(context: RunContext, version: str) -> Iterator[str]
 
 
 def _announce_reboot(node: str, outages: Outages, spec: ClusterSpec) -> list[str]:
-    """Return the message about workloads that wait for the node. If it does not return, no round may be left to tell."""
+    """Return the message about workloads that are down while the node reboots.
+
+    If the node does not return, no maintenance run may be left to report them.
+    """
     waiting = [each for each in outages.workloads if each.fate == "waits-for-node" and each.namespace != SYSTEM]
     applications = {entry.namespace for entry in spec.addons if entry.use}
     titles = [each.title for each in sorted(waiting, key=lambda each: each.namespace not in applications)]

@@ -1,4 +1,4 @@
-"""Phases of the window that concern only etcd."""
+"""Defines the phases of the maintenance window that concern only etcd."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ class SaveSnapshot:
     title: str = "Save an etcd snapshot"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises StepError."""
+        """Save the etcd snapshot. Raises StepError."""
         yield from save_snapshot(self.distribution.etcd_access(), server_of(cluster), "before-maintenance")
         return cluster
 
 
 @dataclass(frozen=True)
 class RunScheduledBackup:
-    """Run the program of the backups' timer on one node. It needs only a key that may add files."""
+    """Run the backup timer's program on one node. The program needs only a key that may add files."""
 
     node: str
     title: str = "Back up"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises StepError, also for a partial backup."""
+        """Create and send a backup. Raises StepError, also if the backup is partial."""
         # 75: the timer's own backup is under way, as at every full hour that both schedules name.
         run = f"until sh {PROGRAM} --send; do [ $? = 75 ] || exit 1; sleep 15; done"
         step = Do(title="create and upload a backup", run=run, timeout=6 * 3600.0, hint="sloth backup create")
@@ -47,14 +47,14 @@ class RunScheduledBackup:
 
 @dataclass(frozen=True)
 class Defragment:
-    """Shrink etcd's file, one member at a time: a member answers nothing meanwhile."""
+    """Shrink etcd's database file on one member at a time, because a member does not respond while it is defragmented."""
 
     distribution: HasEtcd
     may_begin: Callable[[str], bool]
     title: str = "Defragment etcd"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError `etcd/quorum`, StepError."""
+        """Defragment each etcd member. Raises KubernetesError `etcd/quorum` or StepError."""
         access = self.distribution.etcd_access()
         for node in cluster.control_plane:
             if not self.may_begin(node.name):

@@ -1,4 +1,4 @@
-"""Phase: repeat the check of a failed turn."""
+"""Defines the phase that repeats the health check of a failed batch."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ _MOST_NAMED = 5
 
 @dataclass
 class RepeatCheck:
-    """Uncordon the Ready nodes of the unfinished job, and run the health gate. Fills `awaited` with what fails."""
+    """Uncordon the Ready nodes of the unfinished job, and run the health checks. `awaited` receives the failed conditions."""
 
     distribution: Distribution
     awaited: str = ""
     title: str = "Repeat the check"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError if the API cannot be queried."""
+        """Run the checks on a control-plane node. Raises SlothError if the API cannot be queried."""
         server = server_of(cluster).name
         answers = yield Each(title=self.title, scripts={server: self._check(cluster)})
         self.awaited = printable(answers[server])

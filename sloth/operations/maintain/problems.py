@@ -1,4 +1,4 @@
-"""Groups findings by their cause, and decides which of them are news."""
+"""Groups findings by their cause, and decides which problems need a notification."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _UNTOLD = ("node-cordoned", "backup-export-outdated", "backup-key-only-here", "b
 
 @dataclass(frozen=True)
 class Problem:
-    """One cause. It is told after `patience` seconds."""
+    """One cause of findings. The notification is sent once the problem has lasted `patience` seconds."""
 
     text: str
     hint: str
@@ -52,7 +52,7 @@ class Problems:
     unread: set[str] = field(default_factory=set)  # beginnings of the keys that this probe cannot judge
 
     def is_hidden(self, key: str) -> bool:
-        """Whether it may only follow from another problem."""
+        """Return whether the problem with this key may be merely a consequence of another problem."""
         area, subject, *_ = key.split("/")
         return area in self.hidden_areas or (area != "node" and subject in self.down)
 
@@ -62,13 +62,13 @@ def key_of_node(name: str) -> str:
 
 
 def describe_error(error: SlothError | ManyErrors, what: str) -> Problem:
-    """Return the failure of a part of the round."""
+    """Convert the error from one part of the maintenance run to a problem."""
     first = flat([error])[0]
     return Problem(f"{what}: {first.summary}", first.hint)
 
 
 def group_findings(view: View, *, is_recreating: bool = False) -> Problems:
-    """Return one problem for each node that is down, and one for each finding that does not follow from those."""
+    """Return one problem for each node that is down, and one for each finding that those nodes do not cause."""
     problems = Problems(hidden_areas=set(_OF_OPERATIONS if is_recreating else ()))
     findings = [each for each in assess(view).problems if each.code not in _UNTOLD and each.area != rounds.AREA]
     if view.spec.maintenance and find_own_job(view.record):
@@ -94,13 +94,13 @@ def group_findings(view: View, *, is_recreating: bool = False) -> Problems:
 
 
 def _is_of_own_job(finding: Finding, view: View) -> bool:
-    """Whether it only says that the window's update or patch is not finished."""
+    """Return whether a finding only says that the maintenance window's own update or patch is unfinished."""
     own = [error.summary for error in view.unfinished if error.code in ("update/unfinished", "upgrade/unfinished")]
     return finding.summary in own or (finding.area == "versions" and bool(view.record.upgrade))
 
 
 def _list_unjudged(view: View, findings: Collection[Finding]) -> set[str]:
-    """Return the beginnings of the keys of applications' problems that may last, although they were not found."""
+    """Return the key prefixes of application problems that may still exist, although this probe did not find them."""
     keys = {f"addons/{each.subject}/" for each in findings if each.code in OUTAGE_CODES or each.follows}
     # A site that keeps crashing is not well again between two crashes.
     keys |= {f"site/{each.subject}/" for each in findings if each.code == "pods-restarting" and each.about}
@@ -141,7 +141,7 @@ def _describe(finding: Finding, view: View) -> Problem:
 
 
 def note_new(state: RoundState, found: Mapping[str, Problem], now: int) -> None:
-    """Put the problems into the outbox that are new, or have become critical."""
+    """Add to the outbox the problems that are new or have become critical."""
     state.seen = {key: state.seen.get(key, now) for key in found}
     for key, problem in found.items():
         is_news = key not in (state.told_critical if problem.is_critical else state.told)
@@ -152,7 +152,7 @@ def note_new(state: RoundState, found: Mapping[str, Problem], now: int) -> None:
 
 
 def note_resolved(state: RoundState, problems: Problems) -> None:
-    """Put the told problems into the outbox that are provably over."""
+    """Add a message to the outbox for each notified problem that is known to be resolved."""
     gone = [key for key in state.told if key not in problems.found and not problems.is_hidden(key)]
     gone = [key for key in gone if not key.startswith(tuple(problems.unread))]
     state.outbox += [f"Well again. It was: {state.told[key]}." for key in gone]

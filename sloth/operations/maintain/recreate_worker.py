@@ -1,4 +1,4 @@
-"""`selfHeal: [workers]`: replaces one worker whose machine its provider no longer has, with the autoscaler's flows."""
+"""Implements `selfHeal: [workers]`: replaces one worker whose machine is gone at its provider, with the autoscaler's flows."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def find_lost_worker(view: View, down: Sequence[str]) -> Lease | None:
 
 
 def recreate_worker(this: Round, lost: Lease | None) -> None:
-    """Remove the lost worker and add its successor; without `lost`, continue that. Raises SlothError."""
+    """Remove the lost worker and add a replacement. Without `lost`, resume an unfinished replacement. Raises SlothError."""
     install_engine(this.loaded)
     with this.open(_RECREATE) as context:
         leave_to_person(context.record)
@@ -96,7 +96,7 @@ def _refuse(reason: str) -> KubernetesError:
 
 @dataclass(frozen=True)
 class _RequireGone:
-    """Under the lock, the provider's complete list and Kubernetes must agree."""
+    """Phase that confirms under the lock that a worker is gone. The provider's complete list and Kubernetes must agree."""
 
     distribution: Distribution
     name: str

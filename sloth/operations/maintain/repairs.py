@@ -1,4 +1,4 @@
-"""The repairs of a round: those of `spec.selfHeal`, and certificates that end soon."""
+"""Runs the repairs of a maintenance run: those that `spec.selfHeal` allows, and the renewal of expiring certificates."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class _Repair:
 
 
 def run_repairs(this: Round, view: View, problems: Problems) -> None:
-    """Run the repairs that are due, and take what they mend out of `problems`. Raises Busy."""
+    """Run the repairs that are due, and remove the fixed problems from `problems`. Raises Busy."""
     state, now = this.state, int(view.now)
     if "workers" not in view.spec.self_heal:
         state.short_pool = ""
@@ -112,7 +112,7 @@ def _heal(this: Round) -> None:
 
 
 def _finish_patch(this: Round) -> None:
-    """Repeat the turn that has left a node half upgraded, and begin no other."""
+    """Repeat the batch that left a node half upgraded, without starting another batch."""
     from sloth.operations.maintain.jobs import Jobs  # slow to import for an idle round
 
     try:

@@ -1,4 +1,4 @@
-"""What all parts of a round work with, and how its state reaches the others who do rounds."""
+"""Holds the context that all parts of a maintenance run share, and copies the run's state to the control-plane nodes."""
 
 from __future__ import annotations
 
@@ -33,23 +33,23 @@ _MAINTAIN = Command(VERB, READING)
 
 
 class Busy(Exception):
-    """Another command works on the cluster."""
+    """Raised when another command is working on the cluster."""
 
 
 def has_other_work(view: View) -> bool:
-    """Return whether an operation is unfinished that no round has begun."""
+    """Return whether an operation is unfinished that no maintenance run has started."""
     return len(view.unfinished) > bool(find_own_job(view.record))
 
 
 def leave_to_person(record: Record) -> None:
-    """Raise Busy if a person's update or upgrade is not finished."""
+    """Raise Busy if an update or upgrade that a person started is unfinished."""
     if (record.update or record.upgrade) and not find_own_job(record):
         raise Busy
 
 
 @dataclass(kw_only=True)
 class Round:
-    """One round. `cluster` is None if the probe has failed."""
+    """One maintenance run. `cluster` is None if the probe has failed."""
 
     options: Options
     loaded: Loaded
@@ -66,21 +66,24 @@ class Round:
         return run_context(self.options, self.loaded, command)
 
     def open_to_check(self) -> AbstractContextManager[RunContext]:
-        """Open a run that is repeated in each round. Its logs would displace that of the failure."""
+        """Open a run context without a log file.
+
+        Every maintenance run repeats the check, so its logs would displace the log of the failure.
+        """
         return run_context(replace(self.options, log_file=False), self.loaded, _MAINTAIN)
 
     def open_to_read(self, *, quiet: bool = False) -> AbstractContextManager[RunContext]:
-        """Open a run without lock or log. Unless it is `quiet`, a newer state starts the round again."""
+        """Open a run context without lock or log. Unless `quiet` is set, a newer state restarts the maintenance run."""
         return run_context(replace(self.options, log_file=False), self.loaded, _MAINTAIN, lock=False, quiet=quiet)
 
     def read_record(self) -> Record:
-        """Read the record as the last run has left it. Raises StateError."""
+        """Read the cluster's state as the last run left it. Raises StateError."""
         name = self.loaded.spec.name
         return state_of(self.options, name).load() or Record(cluster=name)
 
     @contextmanager
     def attempt(self) -> Iterator[list[SlothError]]:
-        """Yield a list that gets the errors of a part, after which the round goes on. Raises Busy."""
+        """Catch the errors of one part of the run in the yielded list, so that the run continues. Raises Busy."""
         failures: list[SlothError] = []
         try:
             yield failures
@@ -93,7 +96,7 @@ class Round:
             self.errors += failures
 
     def save(self) -> None:
-        """Write the state to this computer and to the control-plane nodes that answer."""
+        """Write the maintenance state to this computer and to the reachable control-plane nodes."""
         if self.dry_run:
             return
         state = self.state

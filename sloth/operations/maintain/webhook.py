@@ -1,4 +1,4 @@
-"""Sends messages and heartbeats. One request suits ntfy, Slack and Discord, so nothing depends on the host's name."""
+"""Sends messages and heartbeats. One request format suits ntfy, Slack and Discord, so nothing depends on the URL's host."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _HEADERS = {"Content-Type": "application/json", "X-Template": "yes", "X-Message"
 
 
 def compose_message(cluster: str, lines: Sequence[str]) -> str:
-    """Join as many lines as all three services take, without secrets and control characters."""
+    """Join as many lines as ntfy, Slack and Discord all accept, with secrets and control characters removed."""
     text = ""
     for index, line in enumerate(lines):
         clean = printable(" ".join(redact(f"{cluster}: {line}").split())).encode(errors="replace").decode()

@@ -1,4 +1,4 @@
-"""Decides which jobs of the window a round runs, and what follows from their failures."""
+"""Decides which jobs of the maintenance window a run performs, and handles their failures."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _DAY = 86400
 
 
 def is_interrupted(state: RoundState, record: Record) -> bool:
-    """Whether a node may be in the middle of its turn, which is finished even after the window's end."""
+    """Return whether a node may be in the middle of its update, which is completed even after the window has ended."""
     return state.jobs[:1] == [find_own_job(record)] and not state.halt
 
 
@@ -62,12 +62,15 @@ def run_window(this: Round, view: View, down: Sequence[str]) -> None:
 
 
 def _list_due(state: RoundState) -> list[str]:
-    """Return the jobs that are left, without those that restart nodes while a check fails."""
+    """Return the remaining jobs. While a health check fails, omit the jobs that restart nodes."""
     return [job for job in state.jobs if not state.halt or job in ("backup", "prune")]
 
 
 def _check_halt(this: Round) -> None:
-    """Repeat the check after a failed turn. Tell when it begins to fail, daily while it does, and when it passes."""
+    """Repeat the health check after a failed batch.
+
+    Notify when the check starts to fail, daily while it fails, and when it passes.
+    """
     from sloth.operations.maintain.jobs import Jobs  # slow to import for an idle round
 
     state, now, awaited = this.state, int(time.time()), ""
@@ -115,7 +118,10 @@ def _run_jobs(this: Round, end: float) -> None:
 
 
 def _note_failed_turn(this: Round, error: SlothError, node: str) -> None:
-    """Let the next round go on if the check passes. After a node's second failure, the job waits for the next window."""
+    """Handle a failed batch, so that the next run continues if the health check passes.
+
+    After a node's second failure, the job waits for the next window.
+    """
     state = this.state
     if error.code == "upgrade/paused":
         state.results.append(describe_error(error, "The window has ended, and the next one continues").line)
@@ -130,7 +136,7 @@ def _note_failed_turn(this: Round, error: SlothError, node: str) -> None:
 
 
 def _close_window(state: RoundState) -> None:
-    """Put all that the window has done, and has not, into the outbox."""
+    """Add a summary of the window's finished and unfinished jobs to the outbox."""
     if state.updated:
         state.outbox.append(f"Updated the hosts of {name_some(state.updated)}.")
     state.outbox += state.results

@@ -1,4 +1,4 @@
-"""What `sloth mesh status` and `sloth mesh check` do."""
+"""Implements `sloth mesh status` and `sloth mesh check`."""
 
 from __future__ import annotations
 

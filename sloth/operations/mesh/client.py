@@ -1,4 +1,4 @@
-"""What `sloth mesh client` does. The private key goes into the client's file and nowhere else."""
+"""Implements `sloth mesh client`. The private key is written only to the client's file."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _MESH_CLIENT = Command("mesh-client", READING, on_managed=NO_MESH)
 
 
 def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via: str = "", out: Path | None = None) -> Outcome:
-    """Write the client's WireGuard file, and say what its entry in the spec is. Raises SlothError."""
+    """Write the client's WireGuard file, and return the entry to add to the spec. Raises SlothError."""
     wanted = tuple(dict.fromkeys(word for each in reach for word in each.split(",")))
     _check_arguments(name, wanted)
     path = out or Path(f"{name[:_INTERFACE]}.conf")
@@ -70,7 +70,10 @@ def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via:
 def _note_file(
     options: Options, cluster: Cluster, client: ClientSpec, entry: Node, endpoint: str, *, silent: Sequence[str]
 ) -> None:
-    """Save what the file says of the cluster, so that `health` can tell when it is outdated. The file works without that."""
+    """Save the file's node, keys and endpoint in the state, so that `health` can detect an outdated file.
+
+    The file works even if this fails.
+    """
     node_key = cluster.record.node(entry.name).mesh_public_key
     written = {"publicKey": client.public_key, "node": entry.name, "nodeKey": node_key, "endpoint": endpoint}
     if cluster.record.client_files.get(client.name) == written:
@@ -92,7 +95,7 @@ def _check_arguments(name: str, reach: Sequence[str]) -> None:
 
 
 def _key_in(path: Path, name: str, cluster: str) -> str:
-    """The private key in this client's file from an earlier run; "" if there is none. Any other file is left alone."""
+    """Return the private key from this client's existing file, or "" if there is none. Refuses to overwrite any other file."""
     try:
         if not exists(path):
             return ""
@@ -113,7 +116,7 @@ def _refusal(path: Path, why: str) -> UsageError:
 
 
 def _new_key(mesh: MeshSpec) -> str:
-    """One whose address no other client has."""
+    """Generate a private key whose mesh address no other client has."""
     taken = {client_address(mesh.cidr, each.public_key) for each in mesh.clients}
     while True:
         private = base64.b64encode(X25519PrivateKey.generate().private_bytes_raw()).decode()
@@ -127,7 +130,7 @@ def _public(private: str) -> str:
 
 
 def _entry(cluster: Cluster, via: str) -> tuple[Node, str]:
-    """The node that the client connects to, and its endpoint."""
+    """Return the node to which the client connects, and that node's endpoint."""
     port, usable = cluster.spec.mesh.port, {}
     for node in entry_nodes(cluster):
         endpoint = entry_endpoint(node.machine, port)

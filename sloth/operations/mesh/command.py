@@ -14,7 +14,7 @@ from sloth.runtime.command import verb
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands of `sloth mesh`."""
 
     @verb(group, "status")
     def status(options: Options) -> Outcome:

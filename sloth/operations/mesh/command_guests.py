@@ -25,7 +25,7 @@ Out = Annotated[Path | None, output_path_flag("The file to write. Default: NAME.
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands `client` and `export`."""
 
     @verb(group, "client")
     def client(options: Options, name: Name, reach: Reach = None, via: Via = "", out: Out = None) -> Outcome:

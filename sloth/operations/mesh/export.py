@@ -1,4 +1,4 @@
-"""What `sloth mesh export` does."""
+"""Implements `sloth mesh export`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.runtime.spec import known_spec
 
 
 def export_mesh(options: Options) -> Outcome:
-    """Raises SlothError."""
+    """Export the mesh's public keys, endpoints and ranges, for a link from another cluster. Raises SlothError."""
     with run_context(options, known_spec(options), MESH_EXPORT, lock=False, quiet=True) as context:
         found = context.export()
     if not found.nodes:

@@ -1,4 +1,4 @@
-"""Phases that ask and test the nodes' peers, and change nothing."""
+"""Defines read-only phases that query and test the mesh peers of each node."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from sloth.phases.tailnet_check import raise_faults, try_tailnet_peers
 
 @dataclass(frozen=True)
 class AskPeers:
-    """The mesh's part of the facts, of the nodes that answer."""
+    """Collect the facts about the mesh from the nodes that respond."""
 
     title: str = "Ask nodes about their peers"
 
@@ -41,7 +41,7 @@ class AskPeers:
 
 
 def _ask() -> Script[Facts]:
-    """The last line tells a node without a mesh from one that does not answer."""
+    """Query a node's mesh facts. The last line of output distinguishes a node without a mesh from an unreachable node."""
     scripts = (SCRIPT, guests.SCRIPT, tailscale.SCRIPT, trusted.SCRIPT)
     states = "".join(f"test -x {script} && {script} state\n" for script in scripts)
     result = yield from run_step(Ask(title="ping the peers", run=f"{states}{PROBE}{SURVEY}echo asked=yes\n"))
@@ -49,7 +49,7 @@ def _ask() -> Script[Facts]:
 
 
 def _errors(answers: Mapping[str, object]) -> list[SlothError]:
-    """Of the nodes that did not answer. Other exceptions are defects."""
+    """Return the errors of the nodes that did not respond. Any other exception is a defect, and is raised."""
     for answer in answers.values():
         if isinstance(answer, Exception) and not isinstance(answer, SlothError):
             raise answer
@@ -66,14 +66,14 @@ class Checked:
 
 @dataclass(frozen=True)
 class CheckPairs:
-    """Test the pairs of `node`, or all, from both ends at once."""
+    """Test all pairs of nodes, or only the pairs that include `node`, from both ends at once."""
 
     node: str
     on_checked: Callable[[Checked], None]
     title: str = "Test the mesh"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError."""
+        """Test the pairs, and pass the result to `on_checked`. Raises UsageError if `node` is not a running node."""
         names = [node.name for node in cluster.nodes]
         if self.node and self.node not in names:
             raise UsageError(

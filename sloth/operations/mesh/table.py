@@ -74,7 +74,7 @@ def _client_state(row: Mapping[str, Any]) -> str:
 
 
 def _list_problems(data: Mapping[str, Any]) -> list[str]:
-    """List what `sloth health` would say beyond the tables, then what to do."""
+    """Return lines with the findings of `sloth health` that the tables do not show, followed by the suggested commands."""
     findings = [finding for finding in data["findings"] if finding["code"] not in _IN_TABLES]
     lines = [f"{each['severity']}: {' '.join([each['area'], *each['subject'].split()])}: {each['summary']}" for each in findings]
     hints = [finding["hint"] for finding in findings]

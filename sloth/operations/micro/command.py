@@ -1,4 +1,4 @@
-"""`sloth micro`: each verb is a module `command_VERB` with `register`. Their libraries are an extra."""
+"""Registers `sloth micro`. Each subcommand is a module `command_NAME` with `register`, and needs the extra `micro`."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ Deployed = Annotated[bool, typer.Option("--deployed", help="Ask the cluster. Nam
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth micro`."""
     for module in iter_modules(micro.__path__):
         if module.name.startswith("command_"):
             import_module(f"{micro.__name__}.{module.name}").register(group)
@@ -45,7 +45,7 @@ def register(group: typer.Typer) -> None:
 
 
 def require_extra(group: typer.Typer) -> None:
-    """Make the group's verbs say so if the libraries are missing."""
+    """Make the group's subcommands report an error if the libraries of the extra `micro` are missing."""
     for command in group.registered_commands:
         if command.cls is Verb:
             command.cls = _NeedsExtra

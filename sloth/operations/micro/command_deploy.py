@@ -46,7 +46,7 @@ Yes = Annotated[bool, yes_flag("Delete what the plan names without asking.")]
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands `deploy`, `rollback` and `undeploy`."""
     _register_deploy(group)
     _register_rollback(group)
     _register_undeploy(group)

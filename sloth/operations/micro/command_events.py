@@ -1,4 +1,4 @@
-"""`sloth micro events`: what waits at the broker, and what has failed."""
+"""Defines `sloth micro events`, which lists, retries and discards waiting and failed events at the broker."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ DryRun = Annotated[bool, dry_run_flag("Show what would be deleted; change nothin
 
 
 def register(group: typer.Typer) -> None:
-    """Add the group and its verbs."""
+    """Add the group `events` and its subcommands."""
     events = typer.Typer(help="List waiting and failed events, and send failed ones again.", no_args_is_help=True, cls=Group)
     group.add_typer(events, name="events")
     _register_list_and_retry(events)

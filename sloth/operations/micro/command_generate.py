@@ -1,4 +1,4 @@
-"""`sloth micro generate`: more code for a project."""
+"""Defines `sloth micro generate`, which adds a service, a handler or a client to a project."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Destination = Annotated[Path | None, output_path_flag("The file to create. Defau
 
 
 def register(group: typer.Typer) -> None:
-    """Add the group and its verbs."""
+    """Add the group `generate` and its subcommands."""
     generate = typer.Typer(
         help="Add a service, a handler or a client to the project. Overwrites nothing.", no_args_is_help=True, cls=Group
     )

@@ -13,7 +13,7 @@ Update = Annotated[bool, typer.Option("--update", help="Lock the newest versions
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `install`."""
 
     @verb(group, "install")
     def install(options: Options, *, update: Update = False) -> Outcome:

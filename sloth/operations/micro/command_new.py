@@ -17,7 +17,7 @@ Template = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `new`."""
 
     @verb(group, "new")
     def new(

@@ -14,7 +14,7 @@ Namespace = Annotated[str, typer.Option("--namespace", "-n", help="Only this nam
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `routes`."""
 
     @verb(group, "routes")
     def routes(

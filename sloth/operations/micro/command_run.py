@@ -18,7 +18,7 @@ RealIssuer = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `run`."""
 
     @verb(group, "run")
     def run(options: Options, *, port: Port = 8000, reload: Reload = True, real_issuer: RealIssuer = False) -> Outcome:

@@ -17,7 +17,7 @@ EnvFile = Annotated[Path, typer.Argument(metavar="FILE", help="Lines NAME=VALUE,
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `secret`."""
 
     @verb(group, "secret")
     def secret(

@@ -19,7 +19,7 @@ Lifetime = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `token`."""
 
     @verb(group, "token")
     def token(

@@ -1,4 +1,4 @@
-"""The table `[tool.sloth.micro.deploy]`."""
+"""Reads and validates the table `[tool.sloth.micro.deploy]` of pyproject.toml."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ServiceType = Literal["LoadBalancer", "NodePort", "ClusterIP"]
 
 
 class Workload(Struct, frozen=True, forbid_unknown_fields=True):
-    """What can be set for all services and for one. `secrets` name Secrets whose keys become variables."""
+    """The settings that can apply to all services or to one service. `secrets` names Secrets whose keys become variables."""
 
     replicas: Replicas | None = None
     cpu: Quantity | None = None
@@ -37,7 +37,7 @@ class Workload(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class DeploySettings(Workload, frozen=True, forbid_unknown_fields=True):
-    """docs/reference/deploy.md explains each field."""
+    """The deployment settings of a project. docs/reference/deploy.md explains each field."""
 
     namespace: Label | None = None
     prefix: str = ""
@@ -114,7 +114,7 @@ class DeploySettings(Workload, frozen=True, forbid_unknown_fields=True):
         return self.merge(self.services.get(name, Workload()))
 
     def merge(self, own: Workload) -> Workload:
-        """Put these settings over those for all, over the defaults."""
+        """Return the settings of one workload: `own` overrides the settings for all services, which override the defaults."""
         return Workload(
             replicas=own.replicas or self.replicas or 2,
             cpu=own.cpu or self.cpu or "50m",
@@ -139,7 +139,7 @@ def _check_template_values(values: dict[str, Any]) -> None:
 
 
 def read_deploy_settings(project: Project, namespace: str = "") -> DeploySettings:
-    """Return the settings for one namespace, and check those of all. Raises ConfigError."""
+    """Return the settings for one namespace, after validating the settings of all namespaces. Raises ConfigError."""
     file, title = project.folder / FILE, "tool.sloth.micro.deploy"
     common: DeploySettings = check_table(project.deploy, DeploySettings, file, title)
     special: dict[str, DeploySettings] = {

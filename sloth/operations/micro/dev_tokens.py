@@ -1,4 +1,4 @@
-"""Development tokens. Their key belongs to this user on this machine: it lies in no project, so no image or commit has it."""
+"""Creates development tokens. The key belongs to this user on this machine and is in no project, so no image or commit has it."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ def dev_issuer(options: Options) -> Jwt:
 
 
 def dev_key_file(options: Options) -> Path:
-    """The private key, for services that issue tokens under `run`. Raises StateError."""
+    """Return the path of the private key, for services that issue tokens under `sloth micro run`. Raises StateError."""
     _load_key(options)
     return (data_dir(options.state_dir) / _FILE).absolute()
 
 
 def create_dev_token(options: Options, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
-    """Raises SlothError."""
+    """Create a token that is signed with this machine's development key. Raises SlothError."""
     token = sign_token(_load_key(options), issuer=DEV_ISSUER, audience=DEV_ISSUER, subject=subject, roles=roles, seconds=seconds)
     return Outcome("Token", data={"token": token, "subject": subject, "roles": list(roles), "seconds": seconds}, text=token)
 

@@ -25,7 +25,7 @@ from sloth.operations.micro.variables import read_variables
 
 @dataclass(frozen=True)
 class Events:
-    """The verbs of `sloth micro events`. Each raises SlothError."""
+    """Implements the subcommands of `sloth micro events`. Each raises SlothError."""
 
     options: Options
     where: Where
@@ -79,7 +79,7 @@ class Events:
         return answer
 
     def _write_command(self, *words: str) -> str:
-        """Write a command for the same broker."""
+        """Return a `sloth micro events` command that addresses the same broker."""
         flags = ["--deployed"] if self.deployed else []
         return with_options(self.where.complete_hint(shlex.join(["sloth", "micro", "events", *words, *flags])), self.options)
 

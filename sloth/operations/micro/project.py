@@ -1,4 +1,4 @@
-"""A user's project: the table `[tool.sloth.micro]` of its pyproject.toml, and what its services say about themselves."""
+"""Loads a user's project from the table `[tool.sloth.micro]` of pyproject.toml, and asks its services for their routes."""
 
 from __future__ import annotations
 
@@ -58,7 +58,10 @@ class _Metadata(msgspec.Struct, rename="kebab"):
 
 @dataclass(frozen=True, kw_only=True)
 class Project:
-    """`name` is a DNS label. `services` are `module:Name`. `gateway` and `deploy` are their tables, not yet checked."""
+    """A user's project of services. `name` is a DNS label, and each of `services` is `module:Name`.
+
+    `gateway` and `deploy` are their tables, not yet validated.
+    """
 
     name: str
     folder: Path
@@ -74,7 +77,7 @@ class Project:
 
     @property
     def python(self) -> str:
-        """The interpreter for its code: that of its own `.venv` if sloth is installed or linked there, else ours."""
+        """The interpreter for the project's code: the `.venv`'s if sloth is installed or linked there, else sloth's own."""
         own = self.folder / ".venv"
         has_sloth = (self.folder / LINKED / "sloth").resolve() == PACKAGE or any(
             own.glob("lib/python*/site-packages/sloth/micro")
@@ -83,7 +86,7 @@ class Project:
 
     @property
     def environment(self) -> dict[str, str]:
-        """Our environment, in which `python` finds the project's modules and the libraries of its `.venv`."""
+        """This process's environment, extended so that `python` finds the project's modules and its `.venv` libraries."""
         libraries = self.folder / _LIBRARIES
         folders = [self.folder, self.folder / "src", *([libraries] if self.python == sys.executable else [])]
         paths = [*(str(each) for each in folders if each.is_dir()), os.environ.get("PYTHONPATH", "")]
@@ -105,13 +108,13 @@ class Described(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def find_project_file(folder: Path) -> Path | None:
-    """In this folder or the nearest above it."""
+    """Return the pyproject.toml in `folder` or in the nearest parent directory, or None."""
     start = folder.resolve()
     return next((each / FILE for each in (start, *start.parents) if (each / FILE).is_file()), None)
 
 
 def load_project(folder: Path) -> Project:
-    """The project in this folder or the nearest above it. Raises SlothError."""
+    """Load the project in `folder` or in the nearest parent directory. Raises SlothError."""
     start, file = folder.resolve(), find_project_file(folder)
     document = _read(file) if file else {}
     table: Any = document
@@ -138,7 +141,7 @@ def load_project(folder: Path) -> Project:
 
 
 def check_table(table: object, kind: Any, file: Path, name: str) -> Any:
-    """A table of the project's file as that Struct. Raises ConfigError."""
+    """Validate a table of pyproject.toml, and convert it to the Struct `kind`. Raises ConfigError."""
     try:
         return msgspec.convert(table, kind)
     except msgspec.ValidationError as error:

@@ -1,4 +1,4 @@
-"""The gateway's verdict on routes, as text and as data."""
+"""Formats the routes that the gateway accepts and refuses, as text and as data."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _MAX_NAMED = 20
 
 @dataclass(frozen=True)
 class RouteList:
-    """`routes` are served by the gateway, `internal` ones only to other services."""
+    """Routes by status. The gateway serves `routes`; the `internal` routes are available only to other services."""
 
     routes: Sequence[Route]
     internal: Sequence[Route]
@@ -99,7 +99,7 @@ def format_refusal(refusal: Refusal) -> str:
 
 
 def explain_omissions(services: Sequence[Described], settings: GatewaySettings | None) -> Iterator[str]:
-    """Name what the services offer and the gateway does not pass on, each with the setting that changes it."""
+    """Yield a warning for each path or body size that the gateway does not forward, with the setting that allows it."""
     for service in services:
         if paths := service.left_out:
             more = f" and {len(paths) - _MAX_NAMED} more" if paths[_MAX_NAMED:] else ""
@@ -116,7 +116,7 @@ def explain_omissions(services: Sequence[Described], settings: GatewaySettings |
 
 
 def show_project_routes() -> Outcome:
-    """Raises SlothError."""
+    """List the routes of the project in the current directory, as the gateway would serve them. Raises SlothError."""
     project = load_project(Path())
     settings = read_settings(project.gateway)
     if not settings.jwt:  # `run` and `deploy` bring a key of their own

@@ -1,4 +1,4 @@
-"""The variables that a project's code gets on this machine, and from files for its Secrets."""
+"""Collects the environment variables that a project's code gets on this machine, and reads the files for its Secrets."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _DATABASE = re.compile(
 
 
 def read_variables(project: Project) -> dict[str, str]:
-    """Return `.env` over `deploy.env`, without the deployment's databases. Raises ConfigError."""
+    """Return the variables of `deploy.env` without database addresses, overridden by `.env`. Raises ConfigError."""
     deployed = list_deployed_variables(read_deploy_settings(project))
     harmless = {name: value for name, value in deployed.items() if not is_database_address(name, value)}
     return harmless | read_env_file(project.folder)
@@ -35,7 +35,7 @@ def is_database_address(name: str, value: str) -> bool:
 
 
 def list_deployed_variables(settings: DeploySettings) -> dict[str, str]:
-    """Merge the tables `env`, because the services share a process here. The table for all wins, then the first."""
+    """Merge all `env` tables, because the services share one process locally. The common table wins, then the first service's."""
     merged: dict[str, str] = {}
     for workload in (settings, *settings.services.values()):
         merged = workload.env | merged
@@ -43,7 +43,7 @@ def list_deployed_variables(settings: DeploySettings) -> dict[str, str]:
 
 
 def read_env_file(folder: Path) -> dict[str, str]:
-    """Return the variables of `.env`, if there is such a file. Raises ConfigError, which never quotes it."""
+    """Return the variables of `.env`, if that file exists. Raises ConfigError, which never quotes the file's content."""
     file = folder / ENV_FILE
     if not file.is_file():  # some call their virtual environment so
         return {}

@@ -1,4 +1,4 @@
-"""The work of `sloth mirror`."""
+"""Implements `sloth mirror create` and `sloth mirror serve`."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def make_mirror(
 
 
 def _own_version(loaded: Loaded, record: Record | None, update: Sequence[str], emit: Emit) -> str:
-    """Return the spec's exact version. `--update` renews its pin, unless a cluster runs it."""
+    """Return the spec's exact Kubernetes version. `--update` renews the pin, unless a cluster runs that version."""
     kubernetes = loaded.spec.kubernetes
     if record and allows(kubernetes.version, record.kubernetes_version):  # else the spec asks for an upgrade
         return record.kubernetes_version
@@ -101,7 +101,7 @@ def _own_version(loaded: Loaded, record: Record | None, update: Sequence[str], e
 
 
 def _add_version_data(directory: Path) -> None:
-    """Put the version data into the mirror, unless it has a newer file."""
+    """Copy the version data into the mirror, unless the mirror already has a newer file."""
     target = directory / FILE
     with suppress(OSError, ValueError):
         if parse_data(target.read_bytes()).updated > version_data().updated:
@@ -111,7 +111,7 @@ def _add_version_data(directory: Path) -> None:
 
 
 def _add_helm(loaded: Loaded, directory: Path, emit: Emit) -> None:
-    """For this machine, if an addon may be a chart. The mirror is of use without it: Helm can be in PATH."""
+    """Add Helm for this machine to the mirror, if an addon may be a chart. A failure only warns, since Helm can be in PATH."""
     addons = chosen(loaded.spec, version_of(loaded.spec))
     if uses_helm(addons) or any(each.spec.external and not each.spec.use for each in addons):
         try:

@@ -30,7 +30,7 @@ Update = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth mirror`."""
 
     @verb(group, "create")
     def create(

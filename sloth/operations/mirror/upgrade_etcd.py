@@ -1,4 +1,4 @@
-"""Finds the further versions of etcd that a mirror must have for an upgrade."""
+"""Finds the additional etcd versions that a mirror must have for an upgrade."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from sloth.runtime.components import choose_components, distribution_needs
 
 
 def further_etcd(loaded: Loaded, record: Record | None, running: str, target: Sequence[Artifact]) -> list[str]:
-    """List the patch that comes before the target's etcd, or the cluster's own if that is newer."""
+    """List the etcd patch that must precede the target's etcd in an upgrade, or the cluster's own version if that is newer."""
     image = next((artifact for artifact in target if (artifact.name, artifact.kind) == ("etcd", "image")), None)
     if image is None:
         return []

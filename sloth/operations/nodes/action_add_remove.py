@@ -1,4 +1,4 @@
-"""The work of `sloth nodes add|remove|replace`: each builds a request for the one path."""
+"""Implements `sloth nodes add|remove|replace`. Each builds a request for the shared workflow that changes nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The work of `sloth nodes exec`."""
+"""Implements `sloth nodes exec`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ EXEC = Command("nodes-exec", INDEPENDENT, on_managed=NO_SHELL, needs_distributio
 def run_everywhere(
     options: Options, text: str, chosen: tuple[str, Sequence[str], Sequence[str]], *, width: int = 64, seconds: float = 300.0
 ) -> Outcome:
-    """Run shell text on nodes. `chosen` = role, pools and nodes; empty ones select all. Raises SlothError."""
+    """Run shell text on nodes. `chosen` holds the role, pools and node names; an empty filter selects all. Raises SlothError."""
     with run_context(options, find_with_members(options), EXEC) as context:
         phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))

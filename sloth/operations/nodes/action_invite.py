@@ -1,4 +1,4 @@
-"""What `sloth nodes invite` does. The one-time key goes into the host's script and nowhere else."""
+"""Implements `sloth nodes invite`. The one-time key is written only to the host's script."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _INVITE = Command("nodes-invite", Gate(Kind.SSH_KEY), on_managed=NO_INVITATION)
 
 
 def invite_host(options: Options, name: str, *, out: Path | None = None, via: str = "", seconds: float = 3600.0) -> Outcome:
-    """Open an invitation, and write its script to `out`; for `-`, the outcome's text is the script. Raises SlothError."""
+    """Open an invitation, and write its script to `out`. If `out` is `-`, the outcome's text is the script. Raises SlothError."""
     loaded = known_spec(options)
     name = _find_node(loaded.spec, name)
     path = None if str(out) == "-" else out or Path(f"{name}.join.sh")
@@ -89,7 +89,7 @@ def _find_node(spec: ClusterSpec, name: str) -> str:
 
 
 def _require_filter(context: RunContext) -> None:
-    """Raise UsageError unless the entry node can shut the caller in, now and after the next `up`."""
+    """Raise UsageError unless the entry node's packet filter can confine the invited host, now and after the next `up`."""
     recorded = [from_document(context.record.document).spec] if context.record.document else []
     if any(map(bypasses_filter, [context.loaded.spec, *recorded])):
         raise UsageError(
@@ -101,7 +101,7 @@ def _require_filter(context: RunContext) -> None:
 
 
 def _describe(context: RunContext, name: str) -> Node:
-    """Return the host as the node that it will be. Its lease is not recorded before `up`. Raises SlothError."""
+    """Return the node that the host will become. The node's lease is not recorded before `up`. Raises SlothError."""
     if not any(node.mesh_public_key for node in context.record.nodes.values()):
         raise UsageError("usage/not-running", f"{context.loaded.spec.name} has no nodes yet", hint="sloth up")
     lease = next((each for each in context.cluster().plan.leases if each.name == name), None)
@@ -112,7 +112,10 @@ def _describe(context: RunContext, name: str) -> Node:
 
 
 def _list_fingerprints(context: RunContext, node: Node) -> tuple[str, ...]:
-    """List the host keys by which the node is known. For a new host, known_hosts may mean another with its address."""
+    """List the fingerprints of the node's known host keys.
+
+    known_hosts is ignored for a new host, because its entry may belong to another host with that address.
+    """
     if context.record.node(node.name).was_reached:
         return tuple(map(fingerprint, context.login(node).host_keys))
     named = list_hosts(context.loaded.spec)[node.name].host_key
@@ -120,14 +123,14 @@ def _list_fingerprints(context: RunContext, node: Node) -> tuple[str, ...]:
 
 
 def _make_key() -> tuple[Secret, str]:
-    """Return a WireGuard key and its public half. The masker must not know it, or the printed script would lack it."""
+    """Return a WireGuard key pair. The private key is not registered for masking, or the printed script would lack the key."""
     key = X25519PrivateKey.generate()
     private, public = (base64.b64encode(raw).decode() for raw in (key.private_bytes_raw(), key.public_key().public_bytes_raw()))
     return Secret(private, known=False), public
 
 
 def _check_path(path: Path) -> None:
-    """Raise UsageError, before the earlier invitation is cancelled, unless the path is free or has an invitation."""
+    """Raise UsageError unless the path is unused or holds an invitation. This runs before the earlier invitation is cancelled."""
     try:
         if not os.access(path.resolve().parent, os.W_OK):
             raise _refuse_path(path, "its directory is missing or read-only")

@@ -1,4 +1,4 @@
-"""The work of `sloth nodes list`."""
+"""Implements `sloth nodes list`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The work of `sloth nodes cordon|uncordon|drain|reboot`. Every function raises SlothError."""
+"""Implements `sloth nodes cordon|uncordon|drain|reboot`. Every function raises SlothError."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def cordon_nodes(options: Options, names: Sequence[str]) -> Outcome:
 
 
 def uncordon_nodes(options: Options, names: Sequence[str]) -> Outcome:
-    """Let pods onto these nodes, and cancel their removal or replacement."""
+    """Mark these nodes as schedulable, and cancel their removal or replacement."""
     loaded = known_spec(options)
     with run_context(options, loaded, Command("nodes-uncordon", INDEPENDENT)) as context:
         kept = list_cancellable(context, names)
@@ -52,7 +52,10 @@ def uncordon_nodes(options: Options, names: Sequence[str]) -> Outcome:
 def drain_nodes(
     options: Options, names: Sequence[str], *, seconds: float = 0.0, force: Collection[str] = (), lose_pods: bool = False
 ) -> Outcome:
-    """`seconds`: for each node, 0 = its pool's timeout. `force`: disruption budgets to override. `lose_pods`: unmanaged ones."""
+    """Drain the nodes. `seconds` is the timeout per node, or 0 for the pool's timeout.
+
+    `force` names disruption budgets to override. `lose_pods` also evicts unmanaged pods.
+    """
     phases = partial(flow.drain, seconds=seconds, force=force)
     return _run(options, _DRAIN, names, _with_lost_pods(options, phases, allowed=lose_pods), list_drain_steps(names, force))
 
@@ -66,14 +69,20 @@ def reboot_nodes(
     accept_outage: bool = False,
     lose_pods: bool = False,
 ) -> Outcome:
-    """Drain as `drain_nodes` does, reboot and uncordon. `accept_outage`: also if etcd loses its quorum meanwhile."""
+    """Drain the nodes as `drain_nodes` does, then reboot and uncordon them.
+
+    `accept_outage` allows etcd to lose quorum meanwhile.
+    """
     phases = partial(flow.reboot, seconds=seconds, force=force, accept_outage=accept_outage)
     steps = list_drain_steps(names, force, reboots=True)
     return _run(options, _REBOOT, names, _with_lost_pods(options, phases, allowed=lose_pods), steps)
 
 
 def _with_lost_pods(options: Options, phases: Flow, *, allowed: bool) -> Flow:
-    """List the losses before the flow's last phase, which drains. Without the flag, a real drain refuses by itself."""
+    """Extend a flow to list the pods that would be lost, before its last phase drains.
+
+    Unless `allowed`, a real drain itself refuses to lose pods.
+    """
     asks = can_waive(options, ALLOW_DATA_LOSS)
     if not (allowed or asks) and options.dry_run is None:
         return phases
@@ -87,7 +96,10 @@ def _with_lost_pods(options: Options, phases: Flow, *, allowed: bool) -> Flow:
 
 
 def _run(options: Options, command: Command, names: Sequence[str], phases: Flow, steps: Sequence[NodeStep] = ()) -> Outcome:
-    """`steps`: what the flow's last phase does to nodes, if it drains them."""
+    """Run a flow's phases on the named nodes.
+
+    If the last phase drains nodes, `steps` describes its actions for the outage prediction.
+    """
     prediction = PredictOutages(steps, warns=True)
     search = FindPending(lambda: prediction.outages)
     with run_context(options, known_spec(options), command) as context:

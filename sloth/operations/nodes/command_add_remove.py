@@ -28,7 +28,7 @@ KeepVolumes = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands `add`, `remove` and `replace`."""
 
     @verb(group, "add")
     def add(

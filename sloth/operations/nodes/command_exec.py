@@ -28,7 +28,7 @@ Command = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `exec`."""
 
     @verb(group, "exec")
     def exec_(
@@ -71,7 +71,7 @@ def _given_input() -> bool:
 
 
 def _for_stream(line: str, stream: TextIO) -> str:
-    """On a terminal, one node's escape codes could overwrite the lines of another. Programs get the output as it is."""
+    """Remove escape codes on a terminal, where one node's output could overwrite another's. Programs get the output unchanged."""
     return printable(line, lines=True) if stream.isatty() else line
 
 

@@ -19,7 +19,7 @@ Expires = Annotated[float, Duration("--expires", min="1s", max="7d", help="How l
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `invite`."""
 
     @verb(group, "invite")
     def invite(options: Options, node: Name, *, out: Out = None, via: Via = "", expires: Expires = 3600) -> Outcome:

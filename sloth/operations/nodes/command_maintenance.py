@@ -34,7 +34,7 @@ Outage = Annotated[bool, typer.Option("--accept-outage", help="Proceed even if e
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands `cordon`, `uncordon`, `drain` and `reboot`."""
 
     @verb(group, "cordon")
     def cordon(options: Options, names: Names) -> Outcome:

@@ -27,7 +27,7 @@ Outage = Annotated[bool, typer.Option("--accept-outage", help="Allow the API's o
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the subcommand `update`."""
 
     @verb(group, "update")
     def update(

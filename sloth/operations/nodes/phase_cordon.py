@@ -28,7 +28,7 @@ class Cordon:
     title: str = "Cordon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError, KubernetesError."""
+        """Cordon the nodes. Raises UsageError or KubernetesError."""
         return (yield from _marked(cluster, self.names, on=True))
 
 
@@ -46,7 +46,7 @@ class Uncordon:
 
 @dataclass(frozen=True)
 class Drain:
-    """Drain one node after the other, because pods may move to the next."""
+    """Drain the nodes one at a time, because evicted pods may move to the next node."""
 
     distribution: Distribution
     names: tuple[str, ...]
@@ -76,7 +76,7 @@ def _marked(cluster: Cluster, names: Collection[str], *, on: bool) -> PhaseRun:
 
 
 def _cordon(client: Client, name: str) -> bool:
-    """Cordon the node until the user uncordons it: a halted operation that has cordoned it loses its note."""
+    """Cordon the node until the user uncordons it. The annotation of a halted operation that had cordoned the node is removed."""
     if client.cordon(name):
         return True
     is_held = HELD in (client.get("nodes", name)["metadata"].get("annotations") or {})
@@ -86,7 +86,7 @@ def _cordon(client: Client, name: str) -> bool:
 
 
 def mark(name: str, on: bool, client: Client, _say: Callable[[str], None]) -> bool:
-    """Cordon or uncordon; whether that changed the node."""
+    """Cordon the node if `on` is set, else uncordon it. Return whether the node changed."""
     try:
         return _cordon(client, name) if on else client.uncordon(name)
     except SlothError as error:

@@ -28,7 +28,7 @@ _ASKED = 3  # nodes that could take the call
 
 @dataclass(frozen=True, kw_only=True)
 class Invite:
-    """Afterwards the record has the node's new invitation."""
+    """Open an invitation for a node, and save the invitation in the state."""
 
     tools: Tools
     node: Node
@@ -39,7 +39,7 @@ class Invite:
     title: str = "Invite"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError before any change if no node can take the call."""
+        """Open the invitation. Raises SlothError before any change if no node can accept the host's connection."""
         name = self.node.name
         candidates = _list_candidates(cluster, name, self.via)
         earlier = find_invitation(cluster.record, name)
@@ -76,12 +76,15 @@ class Invite:
 
 
 def find_endpoint(node: Node, cluster: Cluster) -> str:
-    """Return `HOST:PORT` at which a host calls that node; "" if there is none."""
+    """Return the `HOST:PORT` at which an invited host connects to `node`, or "" if there is none."""
     return outer_endpoint(node.machine, cluster.spec.mesh.port)
 
 
 def _list_candidates(cluster: Cluster, invited: str, via: str) -> list[Node]:
-    """List nodes that can take the call, the best first. One with a private address only if the user names it."""
+    """List the nodes that can accept the host's connection, best first.
+
+    A node with a private address counts only if `via` names it.
+    """
     members = [node for node in cluster.nodes if node.name != invited and cluster.record.node(node.name).mesh_public_key]
     hosts = {node.name: host_of(endpoint) for node in members if (endpoint := find_endpoint(node, cluster))}
     if via and via not in hosts:
@@ -125,7 +128,10 @@ def _find_free_number(taken: set[int], entry: str) -> int:
 
 
 def _with_invitation(record: Record, invitation: Invitation) -> Record:
-    """The key of a caller that was never adopted counts no longer: it may have been a stranger's."""
+    """Return the state with the invitation added.
+
+    The key of a host that was never adopted is dropped, since it may be a stranger's.
+    """
     if not record.node(invitation.node).was_reached:
         record = record.with_node(invitation.node, invited_key="", ssh_key=None)
     until = max(record.invited_until, invitation.expires)

@@ -1,4 +1,4 @@
-"""Phase: cordon, uncordon or drain nodes that only the API knows, as those of a managed cluster."""
+"""Phase: cordon, uncordon or drain nodes that sloth knows only from the API, such as the nodes of a managed cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from sloth.phases.server import api_order
 
 @dataclass(frozen=True)
 class MaintainMembers:
-    """One node after the other."""
+    """Cordon, uncordon or drain the named nodes, one at a time. `title` selects the action."""
 
     title: str  # `Cordon`, `Uncordon` or `Drain`
     names: tuple[str, ...]
@@ -25,7 +25,7 @@ class MaintainMembers:
     force: Collection[str] = ()
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises UsageError, KubernetesError."""
+        """Apply the action to each node. Raises UsageError or KubernetesError."""
         cluster = yield from ListMembers().run(cluster)
         members = {member.name: member for member in cluster.members}
         if unknown := [name for name in self.names if name not in members]:

@@ -1,4 +1,4 @@
-"""The work of `sloth outdated`."""
+"""Implements `sloth outdated`."""
 
 from __future__ import annotations
 

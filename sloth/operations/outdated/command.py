@@ -18,7 +18,7 @@ _COLUMNS = ("kind", "name", "pinned", "patch", "newest")
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the command `sloth outdated`."""
 
     @verb(app, "outdated")
     def outdated(options: Options, *, everything: All = False, exit_code: ExitCode = False) -> Outcome:

@@ -1,4 +1,4 @@
-"""Everything that has a pinned version, with the place where its releases are listed."""
+"""Lists every component that has a pinned version, with the source that publishes its releases."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ class Pin:
 
 
 def pins(spec: ClusterSpec, version: str, *, everything: bool, components: Components | None = None) -> list[Pin]:
-    """Those of a cluster with that Kubernetes version; `everything`: of all distributions, addons and installed clouds."""
+    """List the pins of a cluster with this Kubernetes version.
+
+    With `everything`, cover all distributions, addons and installed clouds.
+    """
     versions = {spec.kubernetes.distribution: version}
     needs = list(distribution_needs(spec, version, components or {}))
     addons = [(each.addon, each.release) for each in chosen(spec, version)]
@@ -69,14 +72,20 @@ def _pin(kind: str, need: Need, name: str = "") -> Pin:
 
 
 def _addon(addon: Addon, release: Release) -> list[Pin]:
-    """The addon, by the first image that has its version, and the images with versions of their own."""
+    """Return the pins of an addon.
+
+    The first image with the addon's version stands for the addon, and each image with another version gets its own pin.
+    """
     images = [need for need in addon.needs(release) if need.kind == "image"]
     own = [_pin("addon", need, addon.name) for need in images if need.version == release.version]
     return [*own[:1], *(_pin("image", need) for need in images if need.version != release.version)]
 
 
 def _packages() -> Iterator[Pin]:
-    """What is installed of sloth's requirements and extras. Not sloth itself: a release under its name would be a stranger's."""
+    """Yield a pin for each installed requirement or extra of sloth.
+
+    sloth itself is omitted, because a release under its name would be a stranger's.
+    """
     names = []
     with suppress(metadata.PackageNotFoundError):
         names = sorted({re.split(r"[^\w.-]", line)[0] for line in metadata.requires(PACKAGE) or ()})

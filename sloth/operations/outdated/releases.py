@@ -1,4 +1,4 @@
-"""Asks for a project's releases, and finds the newer ones."""
+"""Fetches a project's releases, and finds the releases that are newer than a pinned version."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MOST = 1 << 26  # bytes of a list: it describes every file of every release
 
 
 def releases(protocol: str, project: str, http: Http) -> list[str]:
-    """Published versions. Raises Refused, MachinesError, or ValueError for an answer that is not such a list."""
+    """Return a project's published versions. Raises Refused, MachinesError, or ValueError if the response lists no versions."""
     if protocol not in _PROTOCOLS:
         raise ValueError("its server has no known list of releases")
     try:
@@ -30,7 +30,10 @@ def releases(protocol: str, project: str, http: Http) -> list[str]:
 
 
 def _github(project: str, http: Http) -> list[str]:
-    """GitHub's REST API, "List releases": the latest 100. Without a token, an address may ask 60 times an hour."""
+    """Return the latest 100 releases from GitHub's REST API ("List releases").
+
+    Without a token, an IP address may send 60 requests an hour.
+    """
     token = os.environ.get("GITHUB_TOKEN", "").strip()
     headers = {"Authorization": f"Bearer {Secret(token).reveal()}"} if token else {}
     found = json.loads(http.read(f"https://api.github.com/repos/{project}/releases?per_page=100", headers=headers, limit=_MOST))
@@ -38,7 +41,7 @@ def _github(project: str, http: Http) -> list[str]:
 
 
 def _kubernetes(version: str, http: Http) -> list[str]:
-    """The version markers that kubeadm reads, too."""
+    """Return the newest Kubernetes release and the newest patch of `version`, from the markers that kubeadm also reads."""
     markers = ("stable", f"stable-{minor_text(version)}")
     return [http.read(f"https://dl.k8s.io/release/{marker}.txt").decode().strip() for marker in markers]
 
@@ -48,7 +51,10 @@ def _registry(repository: str, http: Http) -> list[str]:
 
 
 def _pypi(name: str, http: Http) -> list[str]:
-    """PyPI's JSON API, whose `releases` is deprecated: without it, the latest version is still known."""
+    """Return a package's versions from PyPI's JSON API.
+
+    The field `releases` is deprecated; without it, only the latest is known.
+    """
     found = json.loads(http.read(f"https://pypi.org/pypi/{name}/json", limit=_MOST))
     usable = [version for version, files in found.get("releases", {}).items() if not all(file["yanked"] for file in files)]
     return [found["info"]["version"], *usable]
@@ -58,7 +64,7 @@ _PROTOCOLS = {"github": _github, "kubernetes": _kubernetes, "registry": _registr
 
 
 def newer(pinned: str, published: Iterable[str]) -> tuple[str, str]:
-    """The newest patch of the pinned minor version, and the newest version; "" where nothing is newer.
+    """Return the newest patch of the pinned minor version, and the newest version. Each is "" if nothing is newer.
 
     Only versions of the same form count: `8.2.1-alpine` for `8.1.0-alpine`, but neither `8.2.1` nor `9.0.0-rc1`.
     """

@@ -9,7 +9,7 @@ from sloth.runtime.command import verb
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the commands `sloth stop` and `sloth start`."""
 
     @verb(app, "stop")
     def stop(options: Options) -> Outcome:

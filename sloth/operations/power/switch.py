@@ -1,4 +1,4 @@
-"""Stops and starts all machines of a cluster. Neither applies changes of the spec: `up` does."""
+"""Stops and starts all machines of a cluster. Neither command applies changes of the spec; only `sloth up` does."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def _phases(tools: Tools) -> list[Phase]:
 
 @dataclass(frozen=True)
 class _RequireMembers:
-    """Waiting is useless for a node whose machine is gone or that never joined."""
+    """Phase that fails if a node's machine is gone or the node never joined, because waiting for such a node is useless."""
 
     title: str = "Check the nodes"
 
@@ -85,7 +85,7 @@ class _RequireMembers:
 
 @dataclass(frozen=True)
 class _RequireServer:
-    """`ClusterServices` would wait for nothing without one."""
+    """Phase that fails if no control-plane node is available, because `ClusterServices` would then wait for nothing."""
 
     title: str = "Find a control-plane node"
 
@@ -96,7 +96,10 @@ class _RequireServer:
 
 
 def _stoppable(context: RunContext, verb: str) -> list[Stops]:
-    """The machines of all providers. Raises UsageError unless all can be stopped: half a cluster would lose its quorum."""
+    """Return the machines of all providers.
+
+    Raises UsageError unless all can be stopped, since half a cluster would lose quorum.
+    """
     record = context.record
     if not record.leases:
         raise UsageError("usage/not-running", f"{record.cluster} has no nodes", hint="sloth up")

@@ -38,7 +38,10 @@ Prune = Callable[[Options, Loaded], Outcome]
 
 @dataclass(kw_only=True)
 class Reconciled:
-    """`spec` and `objects` are the lines of what was applied, or would be. `failure` is that of the manifests."""
+    """The result of `reconcile`. `spec` and `objects` list what was applied, or would be.
+
+    `failure` is the error from the manifests.
+    """
 
     source: GitSource
     spec: Sequence[str] = ()
@@ -62,7 +65,9 @@ def reconcile(
     prune: Prune | None = None,
     source: GitSource | None = None,
 ) -> Reconciled:
-    """`accept`: a commit whose history may be rewritten. `approved`: the digest of what waits.
+    """Apply the branch's commit: first the spec, then the manifests. `accept` names a commit whose history may be rewritten.
+
+    `approved` is the digest of the changes that await approval.
 
     `prune` deletes old backups afterwards. Raises SlothError, ManyErrors.
     """
@@ -119,7 +124,10 @@ def _prune_backups(run: Run, result: Reconciled, prune: Prune) -> Reconciled:
 
 
 def _note_errors(result: Reconciled, outcome: Outcome) -> None:
-    """Take the errors from an outcome of `up`. That command is no hint here: it applies the working files."""
+    """Copy the errors from an outcome of `up` to `result`.
+
+    The hint `sloth up` is replaced, because `up` applies the working files.
+    """
     result.silent = outcome.data.get("silent", ())
     result.errors = flat([outcome.failure] if outcome.failure else [])
     for error in result.errors:
@@ -171,7 +179,9 @@ def _apply_spec(run: Run, spec: SpecPreview, accept: str) -> Outcome:
 
 
 def _apply_objects(run: Run, agreed: Collection[str], accept: str, result: Reconciled) -> list[ObjectPreview]:
-    """Compare again under the lock, and note in `result` what was applied, also after a failure. Returns all that differed.
+    """Compare and apply the manifests under the lock, and return all objects that differed.
+
+    `result` gets the applied objects, even after a failure.
 
     An object that waits stays as it is, and stays a member of the set.
     """
@@ -192,7 +202,7 @@ def _apply_objects(run: Run, agreed: Collection[str], accept: str, result: Recon
 
 
 def _note_applied(run: Run, due: Sequence[ObjectPreview], result: Reconciled) -> None:
-    """Read back how far a failed apply got: a write may have arrived although its answer did not."""
+    """Read back which objects a failed apply has changed, because a write may have arrived although its response did not."""
     applied = []
     for at, preview in enumerate(due):
         try:
@@ -227,7 +237,10 @@ def _hold_lock(run: Run, accept: str) -> Iterator[None]:
 
 
 def _note_commit(state: State, record: Record, source: GitSource, accept: str) -> Record:
-    """Under the lock and before any change, so that a slower run cannot apply an older commit afterwards."""
+    """Save the commit in the state.
+
+    This runs under the lock and before any change, so that a slower run cannot apply an older commit afterwards.
+    """
     check_history(source, record, accept)
     return record if record.commit == source.commit else state.save(replace(record, commit=source.commit))
 

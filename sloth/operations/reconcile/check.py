@@ -58,7 +58,7 @@ def _drop_kinds_of_addons(files: GitFiles, client: Client, plan: UpPlan) -> GitF
 
 
 def _may_be_fixed_by(plan: UpPlan, error: SlothError) -> bool:
-    """Whether the error is about the cluster's state: a server that is down, or a namespace that an addon may bring."""
+    """Return whether applying `plan` may fix the error: a server is down, or an addon may create a missing namespace."""
     if not isinstance(error, ApiError):
         return isinstance(error, ConnectError)
     if error.status in _UNAVAILABLE or "failed calling webhook" in f"{error.summary} {error.detail}":

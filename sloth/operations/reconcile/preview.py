@@ -1,4 +1,4 @@
-"""What a commit would change, and which part of that waits for an approval. Nothing here changes anything."""
+"""Previews the changes of a commit, and finds the changes that need an approval. Nothing is modified."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ _LONGEST_VALUE = 80
 
 @dataclass(frozen=True, kw_only=True)
 class SpecPreview:
-    """With `risks`, the whole spec waits: half of it is not a state that anybody has reviewed."""
+    """The changes of a commit's spec.
+
+    With `risks`, the whole spec needs approval, since nobody has reviewed a half-applied spec.
+    """
 
     rehearsed: Rehearsed
     lines: Sequence[str]
@@ -45,7 +48,7 @@ class SpecPreview:
 
 @dataclass(frozen=True, kw_only=True)
 class ObjectPreview:
-    """One object that changes. With `risks`, it waits."""
+    """The change to one Kubernetes object. If the change has `risks`, it needs an approval."""
 
     change: Change
 
@@ -59,7 +62,7 @@ class ObjectPreview:
 
     @property
     def mark(self) -> str:
-        """Differs for another object of the same name, and for another change of it."""
+        """A string that identifies this change. It differs for another object of the same name, and for another change."""
         return f"{self.risks} {self.change.entry.uid} {self.lines}"
 
     @property
@@ -71,7 +74,7 @@ class ObjectPreview:
 
 @dataclass(frozen=True, kw_only=True)
 class Waiting:
-    """What needs an approval. `digest` covers the commit and the outcome."""
+    """The changes of a commit that need an approval. `digest` covers the commit and the outcome."""
 
     lines: Sequence[str]
     risks: Sequence[str]
@@ -81,7 +84,7 @@ class Waiting:
 
 @dataclass(frozen=True, kw_only=True)
 class Run:
-    """One commit and one cluster. The methods raise SlothError and ManyErrors."""
+    """Previews one commit against one cluster. The methods raise SlothError and ManyErrors."""
 
     options: Options
     files: GitFiles
@@ -104,14 +107,14 @@ class Run:
         return SpecPreview(rehearsed=rehearsed, lines=lines, risks=list_spec_risks(rehearsed.plan))
 
     def preview_objects(self) -> tuple[Proposal | None, list[ObjectPreview]]:
-        """Without folders of manifests nothing is compared, and so nothing is pruned."""
+        """Compare the commit's manifests with the cluster. Without manifest directories, nothing is compared or pruned."""
         if not self.files.manifests:
             return None, []
         proposal = compare_commit(self.files, self.client)
         return proposal, self._hold_dependent([ObjectPreview(change=change) for change in list_changes(proposal)])
 
     def _hold_dependent(self, objects: list[ObjectPreview]) -> list[ObjectPreview]:
-        """Judge the rest again without the changes that wait: it may be harmless only together with them."""
+        """Also hold back the changes that are harmless only together with a change that needs an approval."""
         rest = [preview.change for preview in objects if not preview.risks]
         if len(rest) == len(objects):
             return objects
@@ -122,7 +125,10 @@ class Run:
         return self._hold_dependent([risky.get(preview.change.entry.key, preview) for preview in objects])
 
     def find_held_objects(self) -> list[ObjectPreview]:
-        """None if they cannot be compared: they may need the spec that waits."""
+        """List the object changes that need an approval.
+
+        The list is empty if the comparison fails, because the objects may need the unapproved spec.
+        """
         try:
             return [each for each in self.preview_objects()[1] if each.risks]
         except Interrupted:
@@ -169,13 +175,13 @@ def open_run(options: Options, accept: str = "", *, admits: bool = False, source
 
 
 def find_waiting(options: Options) -> Waiting | None:
-    """What of the branch needs an approval now. Raises SlothError, ManyErrors."""
+    """Return the branch's changes that currently need an approval, or None. Raises SlothError, ManyErrors."""
     with open_run(options) as run:
         return run.describe_waiting(run.preview_spec(), run.find_held_objects())
 
 
 def check_history(source: GitSource, record: Record, accept: str = "") -> None:
-    """A branch that was reset would take the cluster back without a review. Raises StateError."""
+    """Raise StateError if the branch lacks the applied commit. A reset branch would roll the cluster back without a review."""
     accepted = len(accept) >= 7 and source.commit.startswith(accept)
     if record.commit and not accepted and not source.copy.is_ancestor(record.commit, source.commit):
         summary = f"{source.label} does not contain {record.commit[:10]}, which was applied; nothing was changed"
@@ -185,7 +191,10 @@ def check_history(source: GitSource, record: Record, accept: str = "") -> None:
 
 
 def rehearse_quietly(options: Options, files: GitFiles) -> Rehearsed:
-    """Without progress and without a log, which would displace those of people. Raises SlothError, ManyErrors."""
+    """Do a dry run of the commit's spec without progress output. Writes no log, which would displace the users' logs.
+
+    Raises SlothError, ManyErrors.
+    """
     try:
         return rehearse(replace(options, log_file=False, user=User()), files.loaded)
     except CaughtUp as news:
@@ -194,7 +203,7 @@ def rehearse_quietly(options: Options, files: GitFiles) -> Rehearsed:
 
 
 def list_spec_lines(plan: UpPlan) -> list[str]:
-    """A plan of `up` as lines; none if it changes nothing."""
+    """Format a plan of `up` as lines of text. The list is empty if the plan changes nothing."""
     lines = []
     for title, rows in sections(plan).items():
         for row in (each for each in rows if each.action):
@@ -221,7 +230,10 @@ def list_spec_risks(plan: UpPlan) -> list[str]:
 
 
 def _show(path: str, value: str) -> str:
-    """These lines end up in pull requests and in the logs of pipelines, and a value may have been set by hand."""
+    """Shorten a field's value, and mask possible secrets.
+
+    The lines appear in pull requests and pipeline logs, and a value may have been set by hand.
+    """
     if redact_field(path, value) != value or (value.startswith(("[", "{")) and "value" in value):
         return MASK
     line = " ".join(value.split()) or "(none)"

@@ -1,4 +1,4 @@
-"""The work of `sloth recover`."""
+"""Implements `sloth recover` and self-healing: diagnoses the cluster and repairs the problems."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def _open(options: Options, command: Command, *, lock: bool = True) -> AbstractC
 
 
 def _announce_spec(context: RunContext, plan: Sequence[Problem]) -> None:
-    """Name what a repair writes beyond the last finished run: logins of the file, and the spec of an unfinished run."""
+    """Warn if a repair applies more than the last finished run did: the spec file's logins, or an unfinished run's spec."""
     edits = list_node_edits(context.record.document, context.loaded.raw)
     if edits and any(problem.cure in APPLYING_RECORD for problem in plan):
         context.warn(describe_edits(edits))
@@ -111,7 +111,7 @@ def _name_command(to_replace: Sequence[str]) -> str:
 
 
 def _list_unfinished(context: RunContext, found: Sequence[Problem], to_replace: Sequence[str]) -> list[Problem]:
-    """List an interrupted run of this command: no diagnosis misses a node that it has deleted."""
+    """Report an interrupted run of this command as a problem, since the diagnosis cannot detect a node that the run deleted."""
     command = _name_command(to_replace)
     if not is_repeated(context.record, command) or context.record.moving_server or any(each.cure == "up" for each in found):
         return []
@@ -147,7 +147,7 @@ def select_allowed(spec: ClusterSpec, record: Record, found: Sequence[Problem]) 
 
 
 def _find_import_refusal(context: RunContext, plan: Sequence[Problem]) -> SlothError | None:
-    """Return an error if these repairs rely on an imported record. No comparison can tell its age from damage."""
+    """Return an error if the repairs rely on an unchecked imported state. An outdated state cannot be told from damage."""
     relying = [problem for problem in plan if problem.cure in APPLYING_RECORD]
     if not relying or not is_unchecked_import(context.record):
         return None
@@ -155,7 +155,10 @@ def _find_import_refusal(context: RunContext, plan: Sequence[Problem]) -> SlothE
 
 
 def _find_loss(context: RunContext, problems: Sequence[Problem]) -> Loss:
-    """List what these repairs lose. The API may answer only after the first of them; the guard then stops at any volume."""
+    """List the data that the repairs lose.
+
+    The API may respond only after the first repair; the guard then stops at any volume.
+    """
     loss = find_loss(context, _losing_disks(context, problems))
     removed = _list_removed(context, problems)  # only these lose the disks of their pools
     loss = with_pool_volumes(replace(loss, volumes=loss.of_machines), context.record, removed)
@@ -174,7 +177,10 @@ def _list_removed(context: RunContext, problems: Sequence[Problem]) -> list[str]
 
 
 def _review(context: RunContext, found: Sequence[Problem], plan: Sequence[Problem], *, lose_volumes: bool) -> Loss:
-    """Return the loss for the question. The guards that need the API follow the repairs that start it. Raises SlothError."""
+    """Check the repairs, and return the data loss for the confirmation prompt.
+
+    Guards that need the API run after the repairs that start the API. Raises SlothError.
+    """
     if not plan:
         raise _by_hand(context, found)
     if refusal := _find_import_refusal(context, plan):
@@ -199,13 +205,13 @@ def _foresee_refusal(
 
 
 def _without_copied(context: RunContext, loss: Loss) -> Loss:
-    """Leave out the volumes with a waiting copy: the guard stops at their node, after the repairs."""
+    """Omit the volumes whose backup waits to be restored. The guard stops at their node later, after the repairs."""
     copied = {kept.copy.volume for kept in kept_volumes(context.record)}
     return replace(loss, volumes=[volume for volume in loss.volumes if volume.name not in copied])
 
 
 def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]:
-    """Nodes whose machine these repairs delete, or find deleted."""
+    """List the nodes whose machine these repairs delete, or whose machine is already deleted."""
     names = [problem.node for problem in problems if problem.cure == "replace" or problem.kind == "machine-lost"]
     if any(problem.cure in APPLYING_RECORD for problem in problems):
         names += plan_change(context, _build_request(context, ()), Consent()).going  # what other runs have begun
@@ -220,7 +226,7 @@ def _build_request(context: RunContext, problems: Sequence[Problem], to_replace:
 
 
 def _list_repaired_addons(context: RunContext) -> list[str]:
-    """List the addons that the record fully describes: the files of others may hold drafts."""
+    """List the addons that the state fully describes. The files of other addons may contain drafts."""
     applied, wanted = index_addons(context.record.document), index_addons(context.record.nodes_document)
     return [
         each.name for each in context.loaded.spec.addons if not each.external and applied.get(each.name) == wanted.get(each.name)
@@ -235,7 +241,10 @@ def _plan(context: RunContext, problems: Sequence[Problem], repairs: str = "") -
 
 
 def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
-    """Whether it can be repaired now. A node that does not answer may have the only copy of data, so it must be named."""
+    """Return whether the problem can be repaired now.
+
+    An unreachable node may hold the only copy of data, so it must be in `to_replace`.
+    """
     return problem.is_repairable or (problem.cure == "replace" and problem.node in to_replace)
 
 
@@ -296,7 +305,7 @@ def _listed(context: RunContext, found: Sequence[Problem]) -> str:
 
 
 def _name_cure(context: RunContext, problem: Problem) -> str:
-    """The machine of an existing host is not sloth's to delete."""
+    """Describe the repair of a problem for the user. sloth never deletes the machine of an existing host."""
     if problem.may_be_healthy and problem.cure == "by-hand":
         return "left as it is"
     is_host = any(lease.name == problem.node and not lease.ordinal for lease in context.record.leases)
@@ -345,7 +354,7 @@ def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
 
 
 def _describe_silent(context: RunContext, names: Sequence[str], loss: Loss) -> list[str]:
-    """Say what each node has, what the backups have of that, and how to go on without the node."""
+    """Describe each unreachable node's volumes, the backups of these volumes, and how to continue without the node."""
     copies = {view.volume.name: view.backup_details for view in loss.copied}
     lines = [loss.error.summary] if loss.error else []
     for lease in (lease for lease in context.record.leases if lease.name in names):

@@ -1,4 +1,4 @@
-"""Gives a node whose containerd has a damaged database an empty one."""
+"""Repairs a node whose containerd database is damaged, by restarting containerd with an empty database."""
 
 from __future__ import annotations
 

@@ -13,7 +13,10 @@ from sloth.runtime.context import RunContext
 
 @dataclass(frozen=True)
 class LostCopies:
-    """The groups that have lost copies. `may_lose_writes` is the user's consent to go on with a single survivor."""
+    """The replicated volume groups that have lost copies.
+
+    `may_lose_writes` is the user's consent to continue with a single surviving copy.
+    """
 
     damages: Sequence[Damage]
     may_lose_writes: bool

@@ -60,11 +60,11 @@ class Problem:
 
     @property
     def may_be_healthy(self) -> bool:
-        """Whether the fault may be the record's, and not the node's."""
+        """Whether the node may be healthy, and the fault may lie in the state instead."""
         return self.command == REFRESH
 
     def as_finding(self) -> Finding:
-        """Return it for other parts of sloth. Its own fields are the released JSON of `sloth recover`."""
+        """Convert the problem to a `Finding`. The problem's own fields are the released JSON of `sloth recover`."""
         fix = RECOVER.fix if self.is_repairable else None
         return Finding(
             code=self.kind, severity=Severity.CRITICAL, subject=self.node, summary=self.cause, fix=fix, hint=self.command
@@ -83,7 +83,7 @@ class Snapshot:
 
 
 def diagnose(case: Snapshot) -> list[Problem]:
-    """All problems in the order of their repair. Unseen parts are never treated as lost."""
+    """Return all problems in the order of their repair. Parts that could not be inspected are never treated as lost."""
     lost = _quorum(case) or _damaged_quorum(case)
     found = [*lost, *_containerd(case), *_expired(case), *_machines(case, quorum=not lost), *_joins(case, quorum=not lost)]
     found += [] if lost else _members(case)
@@ -93,7 +93,7 @@ def diagnose(case: Snapshot) -> list[Problem]:
 
 
 def _api_servers(case: Snapshot) -> list[Problem]:
-    """API servers that are down although nothing else is wrong."""
+    """Report the API servers that are down although nothing else is wrong."""
     cause = "its API server is not ready, and sloth finds no cause that it can repair"
     down = [name for name in case.view.names if case.view.fact(name).get("kube.api") == "down"]
     return [
@@ -105,7 +105,7 @@ def _api_servers(case: Snapshot) -> list[Problem]:
 
 
 def _quorum(case: Snapshot) -> list[Problem]:
-    """Compare answering members with the quorum. Stopped machines are started first."""
+    """Report a problem if too few etcd members respond for a quorum. Stopped machines are started first."""
     voters = [each for each in members(case.view) if not each.learner]
     well = sum(each.answered for each in voters)
     needed = len(voters) // 2 + 1
@@ -136,7 +136,7 @@ def _quorum(case: Snapshot) -> list[Problem]:
 
 
 def _damaged_quorum(case: Snapshot) -> list[Problem]:
-    """Members with damaged data, if too few others are left to copy it from."""
+    """Report the etcd members with damaged data, if too few healthy members are left to copy the data from."""
     view, servers = case.view, [lease.name for lease in case.view.servers if lease.name in case.members]
     signs = {name: sign for name in servers if (sign := _find_etcd_damage(view.fact(name)))}
     if len(servers) - len(signs) > len(servers) // 2:
@@ -150,7 +150,7 @@ def _damaged_quorum(case: Snapshot) -> list[Problem]:
 
 
 def _find_etcd_damage(fact: Facts) -> str:
-    """Return the sign in etcd's log, unless that log may be old because nothing tries to start etcd."""
+    """Return the sign of damage in etcd's log. Ignore the log if nothing tries to start etcd, since the log may be old."""
     is_off = "inactive" in fact.below("unit.").values() or find_damage(fact)
     return "" if is_off else damage(fact.get(WORDS))
 
@@ -192,14 +192,17 @@ def _services(case: Snapshot) -> list[Problem]:
 
 
 def _deleted(case: Snapshot) -> list[Problem]:
-    """Members without a Node object. The cure is that of a stopped service, so `selfHeal: [services]` allows the repair."""
+    """Report joined nodes that have no Node object.
+
+    The repair is that of a stopped service, so `selfHeal: [services]` allows it.
+    """
     view, cause = case.view, "its Node object was deleted from Kubernetes"
     names = [name for name in list_unregistered(view.record, view.facts) if find_registering_unit(view.fact(name))]
     return [Problem(kind="node-deleted", node=name, cause=cause, cure="services", command="sloth recover") for name in names]
 
 
 def _members(case: Snapshot) -> list[Problem]:
-    """Members that no restart can fix, on otherwise healthy nodes: the others have all confirmed data."""
+    """Report etcd members that no restart can fix, on otherwise healthy nodes. The other members have all confirmed data."""
     known = members(case.view)
     listed, up = any(each.peers for each in known), responding_nodes(case.view)
     found = []
@@ -228,7 +231,10 @@ def _expired(case: Snapshot) -> list[Problem]:
 
 
 def _expired_on(case: Snapshot, name: str) -> list[Problem]:
-    """Expired authorities need a person, and other certificates are renewed. A plugin may be unable to renew a kubelet's."""
+    """Report a node's expired certificates. Expired CAs need a person, and other certificates are renewed.
+
+    A plugin may be unable to renew a kubelet's certificate.
+    """
     mine = [each for each in certificates.of(case.view) if each.node == name]
     gone = [each for each in mine if (days := each.days(case.view.now)) is not None and days < 0]
     kubelets = {file.name for file in case.view.certificates if not (file.control_plane or file.renewable)}

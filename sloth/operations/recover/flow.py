@@ -29,7 +29,7 @@ from sloth.phases.tools import Tools
 
 
 def diagnosis(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:
-    """Check everything; change nothing."""
+    """Return the phases that diagnose the whole cluster. They change nothing."""
     return [
         Survey(),
         Connect(tools.login_for, rotate=False),
@@ -49,7 +49,7 @@ def services(tools: Tools, names: Sequence[str], report_broken: Callable[[str], 
 
 
 def register(tools: Tools) -> list[Phase]:
-    """Register the members again whose Node object was deleted, with their labels and taints."""
+    """Return the phases that re-register nodes whose Node object was deleted, with their labels and taints."""
     return [*_inspect(tools), Versions(), RegisterNodes(), ClusterServices(tools.distribution)]
 
 
@@ -59,7 +59,10 @@ def reinstall(tools: Tools, names: Sequence[str]) -> list[Phase]:
 
 
 def containerd(tools: Tools, names: Sequence[str]) -> list[Phase]:
-    """Give these nodes' containerd empty data, one node at a time, because a member of etcd may still run there."""
+    """Return the phases that reset containerd's data on these nodes.
+
+    They handle one node at a time, because an etcd member may still run there.
+    """
     resets = [
         ResetContainerd(tools.distribution, name, PrepareAgain(tools.distribution, [name]), tools.kept_images) for name in names
     ]
@@ -77,7 +80,10 @@ def certificates(tools: Tools, names: Sequence[str]) -> list[Phase]:
 
 
 def members(tools: Tools, names: Sequence[str]) -> list[Phase]:
-    """Remove these control-plane nodes from etcd and Kubernetes and move their data aside; `again` rejoins them."""
+    """Return the phases that remove these control-plane nodes from etcd and Kubernetes and move their data aside.
+
+    The phases of `up` rejoin the nodes.
+    """
     return [*_inspect(tools), RemoveDamagedMembers(tools.distribution, names)]
 
 

@@ -30,7 +30,7 @@ from sloth.phases.unknown_keys import refuse_unknown_keys
 
 @dataclass(frozen=True)
 class Diagnose:
-    """Pass all problems to `report`. Runs after `Vitals` and changes nothing."""
+    """A phase that passes all problems to `report`. It runs after `HealthProbe` and changes nothing."""
 
     distribution: Distribution
     report: Callable[[Sequence[Problem]], None]
@@ -38,7 +38,7 @@ class Diagnose:
     title: str = "Diagnose"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Asks the providers again, for stopped machines."""
+        """Query the providers again to find stopped machines, then diagnose the cluster and report the problems."""
         surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in providers(cluster)))
         stopped = {machine.name for survey in surveys for machine in survey if not machine.running}
         names = {lease.name for lease in cluster.record.leases}
@@ -56,7 +56,7 @@ class Diagnose:
 
 
 def _moved(cluster: Cluster) -> set[str]:
-    """Nodes whose active mesh differs from the record. If a node is unreachable, its peers cannot be judged."""
+    """Return the nodes whose active mesh differs from the state. If a node is unreachable, its peers cannot be judged."""
     if len(cluster.nodes) < len(cluster.record.leases):
         return set()
     cluster = with_mtu(cluster)
@@ -126,7 +126,7 @@ class RemoveDamagedMembers:
     title: str = "Remove damaged members"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """One after the other. Raises KubernetesError `etcd/quorum`, StateError, UsageError."""
+        """Remove the members one at a time. Raises KubernetesError `etcd/quorum`, StateError, UsageError."""
         refuse_unknown_keys(cluster)
         saves = require_backups(self.distribution)
         for node in [node for node in cluster.control_plane if node.name in self.names]:

@@ -1,4 +1,4 @@
-"""The work of `sloth scan`. It changes nothing: its only writing requests are dry runs."""
+"""Implements `sloth scan`. The scan changes nothing: its only write requests are dry runs."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _AT_ONCE = 8  # namespaces
 
 @dataclass(frozen=True)
 class Settings:
-    """`trivy`: the image and the flaws of each report from a file."""
+    """The settings of a scan. `trivy` holds the image and the vulnerabilities of each Trivy report read from a file."""
 
     spec: ScanSpec = field(default_factory=ScanSpec)
     trivy: Sequence[tuple[str, list[Flaw]]] = ()
@@ -41,7 +41,7 @@ class Settings:
 async def scan_cluster(
     name: str, client: AsyncClient, nodes: Awaitable[NodeScan], settings: Settings, today: date | None = None
 ) -> ScanReport:
-    """Raises SlothError if neither the API server nor a node answers."""
+    """Scan the API and the nodes, and return the report. Raises SlothError if neither the API server nor a node responds."""
     today = today or datetime.now(UTC).date()
     on_nodes = asyncio.ensure_future(nodes)
     scan = _Scan(client.with_warnings(lambda _: None), ScanReport(cluster=name))
@@ -70,7 +70,7 @@ def _natural(check: str) -> list[str]:
 
 
 def choose_exit_code(report: ScanReport, threshold: Severity | None) -> int:
-    """Without a threshold, findings do not count."""
+    """Return the exit code for a scan report. Without a `threshold`, findings do not affect the exit code."""
     if threshold and any(rank(each.severity) <= rank(threshold) for each in report.findings):
         return _FINDINGS
     return _INCOMPLETE if any(each.failed for each in report.not_checked) else 0
@@ -78,7 +78,7 @@ def choose_exit_code(report: ScanReport, threshold: Severity | None) -> int:
 
 @dataclass(frozen=True)
 class _Scan:
-    """The checks through the API. What is refused or fails is not checked; the others go on."""
+    """The checks that use the Kubernetes API. A refused or failed check is reported as not checked; the others continue."""
 
     client: AsyncClient
     report: ScanReport
@@ -108,7 +108,7 @@ class _Scan:
             self.report.add([NotChecked("pod-security", error.summary)])
 
     async def _has_pod_security(self, namespace: str) -> bool:
-        """Raises SlothError."""
+        """Return whether the API server has Pod Security admission turned on. Raises SlothError."""
         request = pod_security.build_control_request(namespace)
         answer = await self.client.send(request)
         if answer.status < 400:
@@ -122,7 +122,7 @@ class _Scan:
         self.report.add(pod_security.check_namespace(namespace, answers))
 
     async def check_software(self, server: str, on_nodes: Awaitable[NodeScan], settings: Settings, today: date) -> None:
-        """Ports, versions and vulnerabilities, which all need the pods."""
+        """Check exposed ports, versions and vulnerabilities. These checks all need the list of pods."""
         area = "vulnerability"
         services, nodes, pods, *reports = await asyncio.gather(
             self._list("services", "exposure"),

@@ -1,4 +1,4 @@
-"""The files that `sloth scan` is given: exceptions, and Trivy's reports."""
+"""Reads the input files of `sloth scan`: exceptions and Trivy reports."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MIB = 2**20
 
 
 class _Entry(msgspec.Struct, forbid_unknown_fields=True):
-    """A misspelt `subject` must not widen an exception."""
+    """An entry of an exceptions file. Unknown fields are rejected, so that a misspelt `subject` cannot widen an exception."""
 
     check: str
     reason: str
@@ -35,7 +35,7 @@ class _Entry(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def read_exceptions(path: Path) -> list[ScanException]:
-    """A YAML list like `spec.scan.exceptions`. Raises UsageError."""
+    """Read scan exceptions from a YAML list in the format of `spec.scan.exceptions`. Raises UsageError."""
     try:
         documents = [value for value, _ in go_yaml.documents(go_yaml.decoded(_read(path, _MIB)))]
         entries = [entry for each in documents for entry in msgspec.convert(each, prepare(list[_Entry]))]
@@ -46,7 +46,7 @@ def read_exceptions(path: Path) -> list[ScanException]:
 
 
 def read_trivy(path: Path) -> tuple[str, list[Flaw]]:
-    """Raises UsageError."""
+    """Read a Trivy JSON report, and return its image and vulnerabilities. Raises UsageError."""
     try:
         return read_trivy_report(go_yaml.decoded(_read(path, 128 * _MIB)).encode())
     except (OSError, ValueError, RecursionError, NotReadable) as error:

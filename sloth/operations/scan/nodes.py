@@ -1,4 +1,4 @@
-"""The part of a scan that needs the record and the nodes: one round trip to each."""
+"""Scans the nodes, with one round trip to each node. This part of a scan needs the state."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sloth.security.probe import NodeAnswer, build_question, parse_answer
 
 
 def scan_nodes(options: Options) -> NodeScan:
-    """Takes no lock and writes no log. What cannot be read is not checked."""
+    """Scan the nodes without taking a lock or writing a log. Anything unreadable is reported as not checked."""
     try:
         return _scan(replace(options, log_file=False))
     except (SlothError, ManyErrors) as error:
@@ -67,7 +67,7 @@ class _AskNodes:
 
 
 def judge_cluster(cluster: Cluster, layout: CisLayout | None, results: Mapping[str, Result | Exception]) -> NodeScan:
-    """`results`: of the running nodes."""
+    """Turn the output of the scan script into findings. `results` holds the output of the running nodes."""
     leases = cluster.record.leases
     read = {lease.name: _read(results.get(lease.name)) for lease in leases}
     answers = {name: each for name, each in read.items() if isinstance(each, NodeAnswer)}
@@ -90,7 +90,7 @@ def judge_cluster(cluster: Cluster, layout: CisLayout | None, results: Mapping[s
 
 
 def _read(result: Result | Exception | None) -> NodeAnswer | str:
-    """The answer, or why there is none."""
+    """Return a node's parsed response, or a text that explains why the node gave no response."""
     if isinstance(result, Result):
         try:
             return parse_answer(result.out)

@@ -1,4 +1,4 @@
-"""OSV's advisories about Go modules: from its service, or from a downloaded copy."""
+"""Looks up OSV's advisories about Go modules, in the OSV service or in a downloaded copy of its database."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ _UNREADABLE = (OSError, ValueError, RuntimeError, EOFError, zipfile.BadZipFile, 
 
 
 class _Page(msgspec.Struct, forbid_unknown_fields=True):
-    """An answer without vulnerabilities is `{}`, so any other field means that this is not OSV."""
+    """One page of an OSV response. A response without vulnerabilities is `{}`, so an unknown field means another service."""
 
     vulns: list[Advisory] = []
     next_page_token: str = ""
 
 
 def check_osv(source: str, components: Sequence[Component], today: date) -> list[ScanFinding | NotChecked]:
-    """`source`: a URL, a zip file or a folder."""
+    """Check the components for vulnerabilities that OSV lists. `source` is a URL, a zip file or a directory."""
     components = [each for each in components if each.modules]
     if not source:
         why = "OSV was not queried: add `--osv https://api.osv.dev`, or set `spec.scan.osv`"
@@ -60,7 +60,7 @@ def _ask_service(url: str, components: Sequence[Component]) -> Iterator[ScanFind
 
 
 def _query(url: str, component: Component) -> list[Advisory]:
-    """Source: google.github.io/osv.dev/post-v1-query."""
+    """Fetch a component's advisories from the OSV service. Source: google.github.io/osv.dev/post-v1-query."""
     found = []
     for module in component.modules:
         query = {"package": {"name": module, "ecosystem": "Go"}, "version": module_version(component)}

@@ -1,4 +1,4 @@
-"""A scan as SARIF 2.1.0, within what GitHub demands (docs.github.com, "SARIF support for code scanning")."""
+"""Formats a scan report as SARIF 2.1.0, within GitHub's limits (docs.github.com, "SARIF support for code scanning")."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _LONGEST = 1024  # characters of a description
 
 
 def build_sarif(report: ScanReport, file: str) -> dict[str, Any]:
-    """GitHub shows only results in a file: all point at `file`. Accepted findings are left out, as it ignores suppressions."""
+    """Build the SARIF document of a scan report. All results point at `file`, because GitHub shows only results in a file.
+
+    Accepted findings are omitted, because GitHub ignores suppressions.
+    """
     findings = report.findings[:_MOST]
     worst = {each.check: each for each in reversed(findings)}
     gaps = [("error" if each.failed else "note", f"Not checked: {each.area}: {each.why}") for each in report.not_checked]
@@ -67,5 +70,8 @@ def _result(finding: ScanFinding, cluster: str, file: str) -> dict[str, Any]:
 
 
 def _message(text: str) -> dict[str, str]:
-    """Even plain messages have links in brackets and placeholders in braces (the standard's 3.11.5 and 3.11.6)."""
+    """Build a SARIF message with escaped brackets and braces.
+
+    Even in plain messages they mark links and placeholders (sections 3.11.5 and 3.11.6 of the standard).
+    """
     return {"text": re.sub(r"[{}]", r"\g<0>\g<0>", re.sub(r"[\\\[\]]", r"\\\g<0>", text))}

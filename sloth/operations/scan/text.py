@@ -1,4 +1,4 @@
-"""A scan for people: plain text and Markdown."""
+"""Formats a scan report as plain text or Markdown."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _REST = "`sloth scan --output json` has all"
 
 
 def summarize(report: ScanReport) -> str:
-    """One line."""
+    """Summarize the counts of a scan report in one line."""
     counts = Counter(each.severity for each in report.findings)
     found = ", ".join(f"{counts[each]} {each}" for each in SEVERITIES if counts[each])
     parts = [f"{pluralize(len(report.findings), 'finding')} ({found})" if found else "no findings"]
@@ -25,7 +25,7 @@ def summarize(report: ScanReport) -> str:
 
 
 def score(report: ScanReport) -> str:
-    """The benchmark's automated checks, where they apply. Exceptions do not change it."""
+    """Summarize the results of the benchmark's automated checks, where they apply. Exceptions do not change the score."""
     counts = Counter(each.status for each in report.controls if each.automated)
     unread = f", {counts['not-checked']} not checked" if counts["not-checked"] else ""
     return f"{BENCHMARK}, automated checks: {counts['pass']} pass, {counts['fail']} fail{unread}" if counts else ""
@@ -39,7 +39,7 @@ def _group(findings: Sequence[ScanFinding]) -> list[list[ScanFinding]]:
 
 
 def _describe(group: Sequence[ScanFinding]) -> Iterator[tuple[bool, str]]:
-    """Lines with what was seen, and (True) with mends. Subjects with the same words share a line."""
+    """Yield `(is_fix, text)` for each line of a group: details, then their fix. Subjects with the same detail share a line."""
     mends: dict[str, dict[str, list[str]]] = {}
     for each in group:
         mends.setdefault(each.mend, {}).setdefault(each.detail, []).append(each.subject)
@@ -67,7 +67,7 @@ def _list_rest(report: ScanReport) -> dict[str, list[str]]:
 
 
 def format_text(report: ScanReport, most: int = _CHECKS) -> str:
-    """The worst first. The summary is last, where a terminal shows it."""
+    """Format the report as plain text, worst findings first. The summary comes last, where a terminal shows it."""
     groups, lines = _group(report.findings), []
     for group in groups[:most]:
         lines.append(f"{group[0].severity.upper()} {group[0].check}: {group[0].title}")
@@ -79,7 +79,10 @@ def format_text(report: ScanReport, most: int = _CHECKS) -> str:
 
 
 def format_markdown(report: ScanReport) -> str:
-    """All that a cluster or an advisory says is inline code: escaped text would still become links and mentions."""
+    """Format the report as Markdown.
+
+    Text from a cluster or an advisory is inline code, because escaped text would still become links and mentions.
+    """
     groups = _group(report.findings)
     lines = [f"## Scan of {code(report.cluster)}", "", ". ".join(filter(None, (summarize(report), score(report)))) + ".", ""]
     for group in groups[:_CHECKS]:

@@ -1,4 +1,4 @@
-"""The work of `sloth state` and `sloth unlock`."""
+"""Implements `sloth state` and `sloth unlock`."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def list_clusters(options: Options) -> Outcome:
 
 
 def _cluster(options: Options, name: str) -> dict[str, Any]:
-    """One row; an unreadable cluster does not hide the others."""
+    """Return a cluster's row for `sloth state list`. An unreadable cluster does not hide the other clusters."""
     try:
         state = state_of(options, name)
         return {"name": name, **_row(next(iter(state.versions()), None)), "locked": state.holder}
@@ -117,7 +117,7 @@ def compare(options: Options, old: int, new: int) -> Outcome:
 def export_record(
     options: Options, file: Path, revision: int, *, reveal: bool, yes: bool, passphrase_file: Path | None = None
 ) -> Outcome:
-    """Export a cluster's record with its spec and the engine's state. Raises SlothError."""
+    """Export a cluster's state with its spec and Pulumi's state. Raises SlothError."""
     if reveal and passphrase_file:
         raise UsageError("usage/not-together", "a plain export has no passphrase", hint="leave --show-secrets out")
     name = cluster_name(options)
@@ -167,7 +167,7 @@ def _export_unopened(name: str, file: Path, sealed: bytes, error: StateError) ->
 
 
 def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: Path | None = None) -> Outcome:
-    """Import an export: record, the engine's state, and those files of the spec that are missing. Raises SlothError."""
+    """Import an export: the state, Pulumi's state, and any missing spec files. Raises SlothError."""
     export = _read_for_cluster(options, file, passphrase_file)
     record, name = export.record, export.record.cluster
     state = state_of(options, name)
@@ -260,7 +260,7 @@ def unlock_cluster(options: Options) -> Outcome:
 
 
 def _forgotten(options: Options, state: StoredState, record: Record) -> tuple[str, ...]:
-    """Warn of machines that only one of this record and the current one knows."""
+    """Warn about host keys and SSH keys that differ between `record` and the current state. Return the warnings."""
     try:
         now = state.load()
     except StateError:  # it cannot be opened: that may be why it is replaced

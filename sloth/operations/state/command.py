@@ -54,7 +54,7 @@ Older = Annotated[int, typer.Argument(min=1, help="Revision from `sloth state li
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth state`."""
     _register_reading(group)
     _register_changing(group)
 

@@ -1,4 +1,4 @@
-"""Chooses what encrypts an export, and finds what opens one."""
+"""Chooses the key that encrypts an export, and finds the keys that may decrypt an export."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ class ExportKeys:
 
 
 def choose_keys(options: Options, cluster: str, passphrase_file: Path | None, *, may_ask: bool) -> ExportKeys:
-    """Take the given passphrase, else the user's own for records, else ask, else the record's key. Raises CredentialsError."""
+    """Choose the key for an export: the given passphrase, the user's state passphrase, a prompt, or else the state's key.
+
+    Raises CredentialsError.
+    """
     root = data_root(options)
     given = given_passphrase(VARIABLE, passphrase_file)
     if given is not None and given != own_key(root):
@@ -47,13 +50,13 @@ def choose_keys(options: Options, cluster: str, passphrase_file: Path | None, *,
 
 
 def _tidy(passphrase: Secret) -> Secret:
-    """Drop the blanks that nobody sees, and so nobody will type: `echo WORDS > FILE` on Windows adds one."""
+    """Strip invisible blanks from a passphrase, since nobody will type them. `echo WORDS > FILE` on Windows adds a blank."""
     text = passphrase.reveal().replace("\N{NO-BREAK SPACE}", " ").strip()
     return Secret(text) if text and not text.startswith(KEY_PREFIX) else passphrase
 
 
 def _list_readings(passphrase: Secret) -> list[Secret]:
-    """An export under the passphrase of records has that one as it is."""
+    """Return the passphrase both stripped and unchanged. An export under the state's passphrase uses the unchanged form."""
     return list(dict.fromkeys([_tidy(passphrase), passphrase]))
 
 
@@ -75,7 +78,7 @@ def _ask_new(options: Options) -> Secret:
 
 
 def find_keys(options: Options, sealed: Sealed, file: Path, passphrase_file: Path | None) -> Iterator[Keys]:
-    """Yield what may open an export; a person is asked last. Creates no key file. Raises CredentialsError."""
+    """Yield the keys that may decrypt an export, and prompt the user last. Creates no key file. Raises CredentialsError."""
     root = data_root(options)
     given = given_passphrase(VARIABLE, passphrase_file)
     if given is not None:

@@ -29,7 +29,10 @@ def ensure_backup_key(options: Options, state: State) -> list[str]:
 
 
 def _create_in_cluster(options: Options) -> list[str]:
-    """Save the key in a run, which gives its public part to the nodes. Else a colleague's first backup would make another."""
+    """Save the backup key in a run, which gives the public key to the nodes.
+
+    Otherwise a colleague's first backup would create another key.
+    """
     from sloth.runtime.context import run_context  # loads the SSH library
 
     def create() -> None:

@@ -1,4 +1,4 @@
-"""Keeps a rollback from bringing back replaced keys: nodes do not go back with the record.
+"""Prevents a state rollback from restoring replaced keys, because the nodes are not rolled back with the state.
 
 The store does the same for the SSH key and the backup key, which tell their own order.
 """
@@ -27,7 +27,7 @@ _MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, mi
 
 
 def with_later_keys(record: Record, state: StoredState, warn: Callable[[str], None]) -> Record:
-    """Give a revision the keys of those after it. Raises StateError."""
+    """Return `record` with the keys of the later revisions. Raises StateError."""
     revisions, unreadable = _read_later(record, state)
     for later in reversed(revisions):
         is_behind = later.history != record.history and record.history.follows(later.history)
@@ -45,14 +45,14 @@ def with_later_keys(record: Record, state: StoredState, warn: Callable[[str], No
 
 
 def with_newer_rotations(record: Record, other: Record | None) -> Record:
-    """Take over the rotations of another record of this cluster, if it has the later step of one."""
+    """Copy the key rotations from `other`, if `other` belongs to the same cluster and has a later rotation step."""
     if other and other.mesh_seed == record.mesh_seed and other.rotated_at > record.rotated_at:
         return _with_rotations(record, other)
     return record
 
 
 def with_fresh_join_tokens(record: Record) -> Record:
-    """Let an export's unfinished rotation start again: a later one may have replaced its tokens."""
+    """Restart an export's unfinished rotation of join tokens, because a later rotation may have replaced its tokens."""
     if not record.join_tokens:
         return record
     return replace(record, join_tokens=begin_rotation(datetime.now(UTC), make_seed()).dump())
@@ -81,7 +81,10 @@ def describe_restarted_rotation(exported: Record, saved: Record) -> list[str]:
 
 
 def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:
-    """Return the later revisions, from the newest to one that is no unchecked import, and how many between do not open."""
+    """Return the later revisions, newest first, down to the first that is not an unchecked import.
+
+    Also return how many revisions in between cannot be decrypted.
+    """
     revisions = []
     unreadable = 0
     for version in state.versions():
@@ -122,7 +125,7 @@ def _with_newer_keys(record: Record, imported: Record) -> Record:
 
 
 def _rank_encryption(record: Record) -> tuple[int, bool]:
-    """Order by the newest key, then by whether its predecessors are gone."""
+    """Return a sort key for the Secrets encryption: the newest key's serial, then whether the older keys are removed."""
     found = encryption.parse(record.encryption) or encryption.Encryption()
     return found.serial, len(found.keys) <= 1
 
@@ -139,7 +142,10 @@ def _with_rotations(record: Record, later: Record) -> Record:
 
 
 def _with_node_keys(record: Record, later: Record, names: list[str]) -> Record:
-    """Take over mesh keys, and the rotations that wait for a node. One that has left is no peer until sloth has read its key."""
+    """Copy the nodes' mesh keys and pending rotations from `later`.
+
+    A node that has left is not a peer until sloth has read its key.
+    """
     changes = {}
     for name in names:
         before, now = record.node(name), later.node(name)

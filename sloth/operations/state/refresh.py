@@ -1,4 +1,4 @@
-"""The work of `sloth state refresh`. It writes the record, the engine's state and imported files, and changes no node."""
+"""Implements `sloth state refresh`. It writes the state, Pulumi's state and imported files, and changes no node."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _REFRESH = Command("state-refresh", replace(RECOVERING, needs_control_plane=Fals
 
 
 def refresh_record(options: Options, host_keys: Sequence[str] = (), backup: str = "") -> Outcome:
-    """Record what the running cluster proves. Raises SlothError; what was proven until then is saved."""
+    """Update the state with the facts that the running cluster proves. Raises SlothError; facts proven until then are saved."""
     stated = _parse_host_keys(host_keys)
     taken: list[str] = []
 
@@ -85,7 +85,7 @@ def _refresh(options: Options, stated: Mapping[str, str], taken: Sequence[str]) 
 
 
 def _take_newest(options: Options, backup: str) -> list[str]:
-    """Take a backup's state if no node gives its own, and offer the files that belong to the state."""
+    """Adopt a backup's state if no node provides a state replica, and offer to update the files that belong to the state."""
     loaded = known_spec(options)
     try:
         if not admits_keys(loaded.spec):  # the machines of a cloud then admit only the SSH key in the lost state
@@ -126,7 +126,7 @@ def _parse_host_keys(texts: Sequence[str]) -> dict[str, str]:
 
 
 def _follow_witnesses(context: RunContext, found: Comparison) -> list[str]:
-    """Save what needs no login to a new machine, and describe it."""
+    """Save the cluster's changes that need no login to a new machine, and return their descriptions."""
     moved = {lease.name: lease for lease in found.list_moved()}
     record = replace(context.record, leases=tuple(moved.get(lease.name, lease) for lease in context.record.leases))
     news = [f"{name}: recorded its mesh address {lease.mesh_address}" for name, lease in moved.items()]
@@ -167,7 +167,7 @@ def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
 def _accept_nodes(
     context: RunContext, found: Comparison, stated: Mapping[str, str], accepted: set[str]
 ) -> tuple[list[str], list[StateError]]:
-    """Save each node that is proven, and add it to `accepted`. Return the news, and the refusals of the others."""
+    """Save each node whose identity is proven, and add it to `accepted`. Return the changes, and the other nodes' refusals."""
     news, refusals = [], []
     for name, reason in found.list_unaccepted().items():
         if name in accepted:
@@ -189,7 +189,7 @@ def _accept_nodes(
 
 @dataclass(frozen=True)
 class AdoptMachines:
-    """Phase: complete the record and the engine's state for accepted machines, also those of an interrupted run."""
+    """Phase: complete the state and Pulumi's state for accepted machines, including those of an interrupted run."""
 
     context: RunContext
     title: str = "Adopt machines"
@@ -212,7 +212,7 @@ class AdoptMachines:
 
 
 def _describe_managed(context: RunContext) -> Outcome:
-    """Describe the work of the run's guard: a managed cluster has only the id of its last run."""
+    """Describe the refresh of a managed cluster. The run's guard does the work: such a cluster has only its last run's id."""
     changes = ["the cluster now accepts only this state"] if context.guard.state.has_run else []
     text = f"{context.record.cluster}: {changes[0] if changes else 'the state was not changed'}\nnext: sloth plan"
     return Outcome("StateRefresh", data={"cluster": context.record.cluster, "changes": changes, "unread": []}, text=text)
@@ -234,7 +234,7 @@ def _describe(found: Comparison, changes: list[str]) -> Outcome:
 
 
 def _advise(found: Comparison) -> str:
-    """Return the next command. Silence is no reason for a restore: only providers can tell that nothing is left."""
+    """Return the next command. Unreachable nodes do not justify a restore: only providers can tell that no machine is left."""
     if found.witnesses or not found.cluster.record.founded:
         return "sloth plan"
     return EXPLAIN_IMPORT if found.machines else "sloth backup restore"

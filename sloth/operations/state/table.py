@@ -14,7 +14,7 @@ _BAD = {"damaged": "red", "unreadable": "red", "current": "green"}
 
 
 def clusters(data: dict[str, Any], options: Options, place: str) -> None:
-    """One line per cluster. `place`: the searched location."""
+    """Print a table with one line per cluster. If there is no cluster, name the location that was searched."""
     if not data["clusters"]:
         stdout(options).print(f"no clusters in {place}", soft_wrap=True)
         return
@@ -22,7 +22,7 @@ def clusters(data: dict[str, Any], options: Options, place: str) -> None:
 
 
 def versions(data: dict[str, Any], options: Options) -> None:
-    """One line per revision of one cluster's record."""
+    """Print a table with one line per revision of a cluster's state."""
     if not data["versions"]:
         stdout(options).print(f"{data['cluster']}: no state")
         return

@@ -1,4 +1,4 @@
-"""The parts of `sloth state export` and `import` that go beyond the record."""
+"""Handles the parts of `sloth state export` and `import` besides the state itself: spec files, notes and advice."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from sloth.state.import_note import ImportNote, digest_file, read_import_note, w
 
 
 def gather_export(options: Options, record: Record, *, is_current: bool) -> Export:
-    """Collect everything. An older revision gets its own spec, and none of today's files. Raises SlothError."""
+    """Collect the contents of an export. An older revision gets its own spec, and no current files. Raises SlothError."""
     root = data_root(options)
     with explain_read_errors(Path()):
         found = collect_spec(options, record, recorded=not is_current)
@@ -62,7 +62,7 @@ def describe_needs(export: Export) -> list[str]:
 
 
 def note_export(options: Options, export: Export, file: Path) -> None:
-    """Remember that the file has these keys and opens elsewhere. Without the note, `status` only goes on warning."""
+    """Record that `file` has the current keys and opens on other machines. Without the note, `status` just keeps warning."""
     with suppress(StateError, OSError):
         write_note(data_root(options), export.record, _load_document(export), file, int(file.stat().st_mtime))
 
@@ -75,13 +75,13 @@ def needs_key_file(file: Path) -> bool:
 
 
 def is_in_use(options: Options, record: Record) -> bool:
-    """Return whether this machine has that very record already, as when it moves to a bucket."""
+    """Return whether this machine already has exactly this state, as when the state moves to a bucket."""
     present = peek_record(options, record.cluster) or peek_record(replace(options, state=""), record.cluster)
     return present is not None and replace(present, revision=record.revision, loaded_images=record.loaded_images) == record
 
 
 def note_import(options: Options, export: Export, unpacking: Unpacking) -> None:
-    """Remember the files before they are written, with those of an interrupted import. Raises StateError."""
+    """Record an import's files before they are written, together with those of an interrupted import. Raises StateError."""
     root, record = data_root(options), export.record
     earlier = read_import_note(root, record.cluster)
     files = {str(path.resolve()): digest_file(data) for path, data in unpacking.new.items()}
@@ -102,7 +102,7 @@ def _load_document(export: Export) -> Mapping[str, Any]:
 
 
 def mark_imported(record: Record) -> Record:
-    """Mark a record that has no run history, by which the cluster could tell its age."""
+    """Mark a state as imported if it has no run history, from which the cluster could tell the state's age."""
     if record.history:
         return record
     record = with_imported_keep(record)

@@ -9,7 +9,7 @@ from sloth.runtime.command import verb
 
 
 def register(app: typer.Typer) -> None:
-    """Add the verb."""
+    """Add the `sloth unlock` command."""
 
     @verb(app, "unlock")
     def unlock(options: Options) -> Outcome:

@@ -1,4 +1,4 @@
-"""Keeps a copy of a record that a rollback or an import replaces without being able to take over its backup keys."""
+"""Keeps a copy of a state that a rollback or an import replaces without being able to read its backup keys."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from sloth.runtime.spec import data_root
 
 
 def keep_unopened(options: Options, state: StoredState, cluster: str) -> None:
-    """Copy the current record if it has another passphrase. As a revision, it would go after ten saves. Raises StateError."""
+    """Copy the current state to a file if it has another passphrase. As a revision, it would be deleted after ten saves.
+
+    Raises StateError.
+    """
     if not _has_other_passphrase(state):
         return
     sealed = state.sealed()

@@ -18,7 +18,7 @@ from sloth.state.export_file import Export
 
 @dataclass(frozen=True, kw_only=True)
 class Unpacking:
-    """What an import does to the folder."""
+    """The effect of an import on the files in the spec's directory."""
 
     new: dict[Path, bytes]
     differing: list[Path]  # they stay as they are
@@ -52,7 +52,10 @@ def write_new_files(unpacking: Unpacking) -> None:
 
 
 def _find_own_spec(options: Options, cluster: str) -> list[Path]:
-    """Return the spec in this folder, or the cluster's above it, which a new one would hide. An empty folder asks for that."""
+    """Return the spec in this directory, or the cluster's spec in a parent, which a new spec would hide.
+
+    An empty directory counts as a request for a new spec.
+    """
     nearest = find_nearest_spec()
     if nearest and (nearest.parent == Path() or (os.listdir() and _describes(options, [nearest], cluster))):
         return [nearest]
@@ -66,7 +69,7 @@ def _describes(options: Options, files: list[Path], cluster: str) -> bool:
 
 
 def _is_free(path: Path, folder: Path) -> bool:
-    """Whether nothing has that name, and no link leads out of the folder on the way."""
+    """Return whether `path` is unused, and no symbolic link on the path leads out of `folder`."""
     is_blocked = any(os.path.lexists(parent) and not os.path.isdir(parent) for parent in path.parents)
     return not os.path.lexists(path) and not is_blocked and path.resolve().is_relative_to(folder.resolve())
 

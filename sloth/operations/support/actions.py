@@ -1,4 +1,4 @@
-"""The work of `sloth support create`."""
+"""Implements `sloth support create`."""
 
 from __future__ import annotations
 
@@ -62,7 +62,10 @@ def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
 def _ask_nodes(
     options: Options, loaded: Loaded, lines: int, stored: ReadSecrets
 ) -> tuple[list[CommandResult], str, tuple[str, ...]]:
-    """What the nodes printed, the findings of `sloth health`, and warnings: a broken cluster is what these files are for."""
+    """Return the nodes' output, the findings of `sloth health`, and warnings.
+
+    Errors become warnings, because support files are meant for broken clusters.
+    """
     phase = RunCommand(lambda cluster: cluster.nodes, "", seconds=120.0)
     health = ""
     try:

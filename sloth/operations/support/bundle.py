@@ -1,4 +1,4 @@
-"""The file: a zip archive, encrypted like a cluster's record."""
+"""Writes and unpacks a support file, which is a zip archive that is encrypted like a cluster's state."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from sloth.state.crypt import Unsealable, seal, split, unseal
 
 
 def write(path: Path, texts: Mapping[str, str], passphrase: Secret, cluster: str) -> None:
-    """Raises UsageError if the file exists."""
+    """Write `texts` to an encrypted support file. Raises UsageError if the file exists."""
     packed = io.BytesIO()
     with ZipFile(packed, "w", ZIP_DEFLATED) as archive:
         for name, text in texts.items():

@@ -1,4 +1,4 @@
-"""Reads the cluster's Secrets, so that a support file can leave out what logs and events repeat of them."""
+"""Reads the cluster's Secrets, so that a support file can mask their values in logs and events."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SECRETS = Resource("", "v1", "secrets", "Secret")
 
 @dataclass
 class ReadSecrets:
-    """Fills `values`, through the control-plane nodes among those that were `reached`."""
+    """A phase that reads the cluster's Secrets into `values`, through the control-plane nodes listed in `reached`."""
 
     values: SecretValues = field(default_factory=SecretValues)
     reached: set[str] = field(default_factory=set)

@@ -1,4 +1,4 @@
-"""What goes into a support file: text files by name, without secrets."""
+"""Collects the contents of a support file: named text files, without secrets."""
 
 from __future__ import annotations
 
@@ -21,13 +21,16 @@ _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.D
 
 
 def script(kubectl: str, lines: int) -> str:
-    """Shell text that prints a node's sections. `kubectl`: the administrator's, "" if the distribution has none."""
+    """Return the shell script that prints a node's sections.
+
+    `kubectl` is the administrator's command, or "" if the distribution has none.
+    """
     text = files("sloth.operations.support").joinpath("collect.sh").read_text("utf-8")
     return f"LINES={lines}\nKUBECTL={quote(kubectl)}\n{text}"
 
 
 def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
-    """Name and text of each node's files; the error of a node that did not answer."""
+    """Yield the name and text of each node's files. For a node that did not respond, yield its error."""
     for said in answers:
         if said.error or said.exit:
             yield f"nodes/{said.node}/error.txt", said.error.summary if said.error else said.err
@@ -38,7 +41,7 @@ def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
 
 
 def of_this_machine(spec: str, root: Path, cluster: str) -> Iterator[tuple[str, str]]:
-    """Versions, spec, journal, and the newest log of each command."""
+    """Yield the name and text of the local files: versions, spec, operation log, and the newest log of each command."""
     commit = find_commit() or "unknown"
     yield "versions.txt", f"sloth {__version__}\nPython {sys.version}\n{platform.platform()}\ncommit {commit}\n"
     yield "spec.yaml", spec

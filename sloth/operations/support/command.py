@@ -26,7 +26,7 @@ Folder = Annotated[Path, output_path_flag("The directory to unpack it into.", me
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth support`."""
 
     @verb(group, "create")
     def create(options: Options, file: To = None, *, lines: Lines = 1000) -> Outcome:
@@ -45,7 +45,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _passphrase() -> Secret:
-    """From the environment, else asked for. Raises UsageError without a terminal."""
+    """Read the passphrase from the environment, or else prompt for it. Raises UsageError without a terminal."""
     from sloth.model.secret import Secret
 
     if found := own_secrets.environment().get(VARIABLE):

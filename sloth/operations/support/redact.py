@@ -25,7 +25,7 @@ _HOST_TEXTS = ("content", "onChange", "run", "unless", "undo")
 
 
 def redact_text(text: str, stored: SecretValues | None = None) -> str:
-    """Redact one file; also by the cluster's Secrets, if they could be read."""
+    """Mask the secrets in one file's text, including the values of the cluster's Secrets if they could be read."""
     return stored.redact(text) if stored else redact(text)
 
 
@@ -72,7 +72,7 @@ def _learn_values_files(addon: AddonSpec, folder: Path) -> None:
 
 
 def _hide_texts(value: Any) -> Any:
-    """Keep names, switches and small numbers, such as ports."""
+    """Mask all nested values except booleans and small numbers, such as ports. Keys are kept."""
     if isinstance(value, Mapping):
         return {name: _hide_texts(inner) for name, inner in value.items()}
     if isinstance(value, list):
@@ -85,7 +85,7 @@ def _hide_texts(value: Any) -> Any:
 
 
 def _hide_arguments(value: Any) -> Any:
-    """Of the command of a secret reference, keep only the program."""
+    """Mask the arguments in the command of each secret reference, and keep only the program name."""
     if isinstance(value, list):
         return [_hide_arguments(inner) for inner in value]
     if not isinstance(value, dict):

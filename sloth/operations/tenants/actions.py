@@ -1,4 +1,4 @@
-"""The work of `sloth tenants`."""
+"""Implements `sloth tenants`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from sloth.runtime.destructive import end_dry_run
 
 @contextmanager
 def _client(options: Options) -> Iterator[Client]:
-    """A client of the selected cluster, as administrator. Raises SlothError."""
+    """Open a client of the selected cluster with administrator permissions. Raises SlothError."""
     with Client(api_access.connection(options), observers=[WriteLog(options), *tracing.list_observers()]) as client:
         yield client
 
@@ -105,7 +105,7 @@ def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
 
 
 def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> None:
-    """Raise KubernetesError if the tenant got more data while its question waited."""
+    """Raise KubernetesError if the tenant gained more data while the confirmation prompt was open."""
     losses = client.run(find_losses("delete", live.existing(client, name)))
     if new := [loss.text for loss in losses if loss.needs_consent and loss.text not in shown]:
         summary = f"the tenant {name} has got more data: nothing was deleted"
@@ -115,7 +115,7 @@ def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> Non
 
 
 def storage_class(options: Options, template: str) -> Outcome:
-    """Render a template, or list all of them. Raises UsageError for an unknown template."""
+    """Show one StorageClass template as a manifest, or list all templates. Raises UsageError for an unknown template."""
     if template:
         text = storage.manifest(template)
         return Outcome("StorageClass", data={"name": template, "manifest": text}, text=text)

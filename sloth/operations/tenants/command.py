@@ -55,7 +55,7 @@ Template = Annotated[str, typer.Argument(metavar="[TEMPLATE]", help="Print this 
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth tenants`."""
     _register_create(group)
 
     @verb(group, "list")

@@ -1,4 +1,4 @@
-"""Chooses a tenant's level of Pod Security, so that it is not weaker than a plain namespace without a word."""
+"""Chooses a tenant's Pod Security level, so that the level is never weaker than a plain namespace's without a warning."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _BUILT_IN = ("kube-public", "kube-node-lease", "default")
 
 
 def with_level(client: Client, tenant: Tenant, warn: Callable[[str], None]) -> Tenant:
-    """Give a tenant that names no level that of the cluster, and at least `baseline`. Raises ApiError."""
+    """Give a tenant without a Pod Security level the cluster's default level, and at least `baseline`. Raises ApiError."""
     if "podSecurity" in tenant.spec:
         return tenant
     spaces = [space["metadata"] for space in client.list("namespaces")]
@@ -33,7 +33,10 @@ def with_level(client: Client, tenant: Tenant, warn: Callable[[str], None]) -> T
 
 
 def _restricts_by_default(client: Client, unlabelled: list[str]) -> bool | None:
-    """Ask by a dry run, because no API shows the admission settings. None if no namespace gives an answer."""
+    """Return whether the default Pod Security level is `restricted`, or None if no namespace reveals the level.
+
+    Uses a dry run, because no API shows the admission settings.
+    """
     for namespace in unlabelled:
         try:
             client.with_warnings(lambda _: None).create(_PLAIN_POD, namespace, kind="pods", dry_run=True)

@@ -1,4 +1,4 @@
-"""Tenants in a cluster: applied as a set, listed, counted before they are deleted."""
+"""Reads, compares and deletes the tenants in a running cluster. A tenant's objects are applied as one set."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ _WITH_DETAILS = ("PersistentVolumeClaim", "Service", "Ingress")
 
 
 def set_name(tenant: str) -> str:
-    """Name of the set with its objects."""
+    """Return the name of the apply set that holds the tenant's objects."""
     return f"tenant-{tenant}"
 
 
 def namespace(client: Client, name: str) -> Object | None:
-    """The namespace of that name, if there is one. Raises ApiError."""
+    """Return the namespace `name`, or None if it does not exist. Raises ApiError."""
     [found] = client.look_up([(client.resource("namespaces"), "", name)])
     return found
 
@@ -40,7 +40,10 @@ def is_tenant(found: Object | None, name: str) -> bool:
 
 
 def compare(client: Client, tenant: Tenant) -> Proposal:
-    """What would change. Raises KubernetesError for a namespace that is no tenant, ApiError."""
+    """Plan the changes that applying the tenant would make.
+
+    Raises KubernetesError for a namespace that is not a tenant, and ApiError.
+    """
     found = namespace(client, tenant.name)
     if found and not is_tenant(found, tenant.name):
         raise KubernetesError(
@@ -54,7 +57,7 @@ def compare(client: Client, tenant: Tenant) -> Proposal:
 
 
 def changes(plan: Proposal) -> list[dict[str, Any]]:
-    """The plan for `--output json` and for people, without what stays."""
+    """List a plan's changes for `--output json` and for text output, without the unchanged objects."""
     return [
         {
             "action": each.action,
@@ -81,7 +84,7 @@ def _row(name: str, space: Object, quota: Object) -> dict[str, Any]:
 
 
 def described(client: Client, name: str) -> dict[str, Any]:
-    """One tenant with its members and open networks. Raises UsageError if there is none, ApiError."""
+    """Return a tenant's quota, members, network policies and domains. Raises UsageError for an unknown tenant, and ApiError."""
     space = existing(client, name)
     [quota] = client.look_up([(client.resource("resourcequotas"), name, QUOTA)])
     people = read_members(client, name)
@@ -103,7 +106,7 @@ def _member(subject: Object) -> str:
 
 
 def existing(client: Client, name: str) -> Object:
-    """The namespace of a tenant. Raises UsageError if there is none, ApiError."""
+    """Return the namespace of a tenant. Raises UsageError for an unknown tenant, and ApiError."""
     found = namespace(client, name)
     if found is None or not is_tenant(found, name):
         known = ", ".join(each["name"] for each in tenants(client)) or "none"
@@ -112,7 +115,10 @@ def existing(client: Client, name: str) -> Object:
 
 
 def losses(client: Client, name: str) -> list[dict[str, Any]]:
-    """Count what goes with the namespace, by kind. Parts of the tenant and of other objects are left out for brevity."""
+    """Count, by kind, the objects that are deleted with the namespace.
+
+    For brevity, omit the tenant's own objects and objects that have an owner.
+    """
     reader = Reader()
     space = existing(client, name)
     names: dict[str, list[str]] = {}
@@ -125,7 +131,7 @@ def losses(client: Client, name: str) -> list[dict[str, Any]]:
 
 
 def _named(item: Object) -> str:
-    """Its name; of a volume also the size, of a load balancer the address, since both are outside of the cluster."""
+    """Return an object's name, plus the size of a volume or the address of a load balancer, as both exist outside the cluster."""
     name = str(item["metadata"]["name"])
     size = (
         ((item.get("status") or {}).get("capacity") or {}).get("storage", "")

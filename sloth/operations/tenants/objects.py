@@ -24,12 +24,12 @@ Object = dict[str, Any]
 
 
 def objects(tenant: Tenant) -> list[Object]:
-    """All of them, the namespace first."""
+    """Build all Kubernetes objects of a tenant, with the namespace first."""
     return [_namespace(tenant), *_limits(tenant), *_roles(tenant), *_networks(tenant)]
 
 
 def subject(text: str) -> Object:
-    """`group:NAME` or the name of a user as RBAC writes it."""
+    """Convert `group:NAME` or a user name to an RBAC subject."""
     kind, name = ("Group", text.removeprefix("group:")) if text.startswith("group:") else ("User", text)
     return {"apiGroup": _RBAC, "kind": kind, "name": name}
 

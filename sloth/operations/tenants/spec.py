@@ -1,4 +1,4 @@
-"""What a tenant shall be: read from a small file and from flags, checked like the cluster's spec."""
+"""Reads a tenant's desired settings from a file and from flags, and validates them like the cluster's spec."""
 
 from __future__ import annotations
 
@@ -21,14 +21,20 @@ _FLAGS = "the command line"
 
 @dataclass(frozen=True)
 class Tenant:
-    """One tenant. `spec`: the fields of tenant.schema.json, with their defaults; that of `podSecurity` is the cluster's."""
+    """A tenant.
+
+    `spec` has the fields of tenant.schema.json with their defaults; `podSecurity` defaults to the cluster's level.
+    """
 
     name: str
     spec: Mapping[str, Any]
 
 
 def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
-    """The tenant of a file and flags, which count more. Raises UsageError for the name, ConfigError with all problems."""
+    """Build a tenant from a file and from flags, which take precedence.
+
+    Raises UsageError for an invalid name, and ConfigError with all other problems.
+    """
     from sloth.config.defaults import fill_schema
     from sloth.config.explain import explain_all
     from sloth.config.load import file_bytes
@@ -59,7 +65,7 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
 
 
 def _texts(given: Any) -> Any:
-    """YAML reads `cpu: 8` as a number; the API takes both, and stores a text."""
+    """Convert numeric quantities to strings. YAML reads `cpu: 8` as a number; the API accepts both, but stores a string."""
     if not isinstance(given, dict):
         return given
     numbers = {key: str(given[key]) for key in _QUANTITIES if type(given.get(key)) in (int, float)}

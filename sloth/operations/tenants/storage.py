@@ -14,12 +14,12 @@ def _texts() -> dict[str, str]:
 
 
 def templates() -> list[dict[str, str]]:
-    """Names, and the comment at the top of each."""
+    """List each template's name and summary. The summary is the comment at the top of the file."""
     return [{"name": name, "summary": text.split("\n", 1)[0].removeprefix("# ")} for name, text in _texts().items()]
 
 
 def manifest(name: str) -> str:
-    """The text of one. Raises UsageError if there is none of that name."""
+    """Return the text of a StorageClass template. Raises UsageError if no template has that name."""
     known = _texts()
     if name not in known:
         raise UsageError(

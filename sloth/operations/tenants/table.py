@@ -18,7 +18,7 @@ _MOST_NAMED = 8
 
 
 def lines(changes: Sequence[dict[str, Any]]) -> str:
-    """What would change, an object or a field in each line."""
+    """Format the planned changes, with one object or field per line."""
     found = []
     for each in changes:
         found.append(f"{each['action']} {each['kind']} {each['name']}")
@@ -27,13 +27,13 @@ def lines(changes: Sequence[dict[str, Any]]) -> str:
 
 
 def counted(changes: Sequence[dict[str, Any]]) -> str:
-    """`12 objects created, 1 changed`."""
+    """Count the changes by action, as in `objects: 12 created, 1 changed`."""
     counts = [f"{count} {_DONE[action]}" for action, count in Counter(each["action"] for each in changes).items()]
     return f"objects: {', '.join(counts)}"
 
 
 def tenants(data: dict[str, Any], options: Options) -> None:
-    """Output of `list`."""
+    """Print the output of `sloth tenants list`."""
     if not data["tenants"]:
         stdout(options).print("no tenants")
         return
@@ -50,7 +50,7 @@ def _share(quota: dict[str, str] | None) -> str:
 
 
 def tenant(data: dict[str, Any], options: Options) -> None:
-    """Output of `show`."""
+    """Print the output of `sloth tenants show`."""
     console = stdout(options)
     rows = {key: _share(quota) for key, quota in data["quota"].items()}
     rows |= {key: ", ".join(data[key]) or "-" for key in ("viewers", "developers", "operators", "networkPolicies")}
@@ -61,7 +61,7 @@ def tenant(data: dict[str, Any], options: Options) -> None:
 
 
 def lost(rows: Sequence[dict[str, Any]]) -> str:
-    """What a deletion takes with it, a kind in each line."""
+    """Format the objects that are deleted with a tenant, with one kind per line."""
     found = []
     for row in rows:
         names = row["names"][:_MOST_NAMED] + ([f"{row['count'] - _MOST_NAMED} more"] if row["count"] > _MOST_NAMED else [])
@@ -70,7 +70,7 @@ def lost(rows: Sequence[dict[str, Any]]) -> str:
 
 
 def templates(data: dict[str, Any], options: Options) -> None:
-    """Output of `storage`."""
+    """Print the output of `sloth tenants storage`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("NAME", "SUMMARY"):
         table.add_column(column, no_wrap=True)

@@ -1,4 +1,4 @@
-"""The work of `sloth upgrade`."""
+"""Implements `sloth upgrade`."""
 
 from __future__ import annotations
 
@@ -148,7 +148,10 @@ def _patch_runtime(context: RunContext, written: Loaded, patches: Components, *,
 
 
 def _mention_reserve(context: RunContext, cluster: Cluster) -> None:
-    """Tell an older cluster how to reserve memory, in the plan for the next minor: on drained nodes that ends no pod."""
+    """Tell an older cluster how to reserve memory.
+
+    Only the plan for the next minor version does so, because the change stops no pod on drained nodes.
+    """
     is_next_minor = minor_text(cluster.version) != minor_text(cluster.record.kubernetes_version) and not cluster.record.upgrade
     has_own_memory = any(not node.machine.profile.shared_kernel for node in cluster.nodes)
     if is_next_minor and has_own_memory and (advice := advise_reserve(cluster.spec, cluster.record)):
@@ -156,7 +159,7 @@ def _mention_reserve(context: RunContext, cluster: Cluster) -> None:
 
 
 def _announce_edits(context: RunContext) -> Mapping[str, Any]:
-    """Name the edits of the file that reach the nodes with the new version, and return the spec that they then have."""
+    """Warn about the spec edits that reach the nodes with the new version, and return the spec that the nodes then have."""
     document = select_upgraded(context.loaded.raw, context.record)
     edits = list_edited_settings(context.record.document, document)
     if edits := [path for path in edits if not path.startswith(("spec.kubernetes.version", "spec.upgrade"))]:
@@ -165,7 +168,7 @@ def _announce_edits(context: RunContext) -> Mapping[str, Any]:
 
 
 def _known(context: RunContext, *asked: str) -> list[str]:
-    """Versions that are listed or announced, and requested ones that the distribution can install too."""
+    """List the listed or announced versions, plus the `asked` versions that the distribution can install."""
     return available_versions(context.loaded, context.record, *asked)
 
 
@@ -222,7 +225,7 @@ def supply_version(context: RunContext, wanted: str) -> None:
 
 
 def _agree(context: RunContext, wanted: str, prediction: PredictUpgrade, question: str) -> None:
-    """Check, show the plan, and ask. Raises UsageError after a no, and KubernetesError if something blocks."""
+    """Run the checks, show the plan, and ask for confirmation. Raises UsageError if declined, KubernetesError for a blocker."""
     require_answers(context.options.user, question)
     cluster = context.run([*plan_phases(context.tools), prediction], _towards(context, wanted))
     refuse(
@@ -237,7 +240,7 @@ def _agree(context: RunContext, wanted: str, prediction: PredictUpgrade, questio
 
 
 def _plan(cluster: Cluster, how: Pace) -> dict[str, Any]:
-    """The data of `plan`; `cluster.version` is the target."""
+    """Build the output data of `sloth upgrade plan`. `cluster.version` is the target version."""
     view, record = read_inspection(cluster), cluster.record
     running = record.kubernetes_version
     distribution = registry.distribution(cluster.spec.kubernetes.distribution)
@@ -281,7 +284,7 @@ def _row(view: Inspection, name: str, address: str) -> dict[str, Any]:
 
 
 def _advice(loaded: Loaded, wanted: str) -> list[str]:
-    """Remaining task for the user: sloth does not write versions into spec files."""
+    """Tell the user to update the version in the spec, if necessary. sloth does not write versions into spec files."""
     if loaded.omits_version or allows(loaded.spec.kubernetes.version, wanted):
         return []
     return [(f'next: set spec.kubernetes.version to "{minor_text(wanted)}" in {loaded.files[0]}; until then sloth up is refused')]

@@ -25,7 +25,10 @@ _IMAGE = '{.kind}{" "}{.metadata.namespace}/{.metadata.name}{"\\t"}{.spec.templa
 
 @dataclass(frozen=True, kw_only=True)
 class Addon:
-    """One addon. `images`: ends of its images' repositories. `releases`: its minor -> first and last Kubernetes minor."""
+    """A known addon. `images` holds suffixes of its image repositories.
+
+    `releases` maps each minor version of the addon to the first and last supported Kubernetes minor version.
+    """
 
     name: str
     images: tuple[str, ...]
@@ -33,18 +36,18 @@ class Addon:
     page: str  # where its makers say it
 
     def spans(self) -> Mapping[Minor, tuple[Minor, Minor]]:
-        """`releases`, with those that sloth installs itself: their `addon.yaml` says it."""
+        """Return `releases`, plus the releases that sloth itself installs, whose ranges come from `addon.yaml`."""
         own = addon(self.name).releases if in_catalogue(self.name) else ()
         return {**self.releases, **{minor(each.version): _span(*each.kubernetes) for each in own}}
 
 
 def _span(first: str, last: str) -> tuple[Minor, Minor]:
-    """Of `1.33` and `1.36`."""
+    """Parse the first and last minor version of a range, such as `1.33` and `1.36`."""
     return minor(f"{first}.0"), minor(f"{last}.0")
 
 
 def _releases(major: int, **spans: tuple[int, int]) -> dict[Minor, tuple[Minor, Minor]]:
-    """`_releases(1, r18=(30, 33))`: 1.18 is for Kubernetes 1.30 to 1.33."""
+    """Build a release table. `_releases(1, r18=(30, 33))` means that release 1.18 supports Kubernetes 1.30 to 1.33."""
     return {(major, int(name[1:])): ((1, first), (1, last)) for name, (first, last) in spans.items()}
 
 
@@ -98,7 +101,7 @@ class Running:
 
 
 def question(kubectl: str) -> str:
-    """Shell text that lists workloads with one of those images. Only reads."""
+    """Return a read-only shell script that lists the workloads that use an image of a known addon."""
     names = "|".join(image for addon in KNOWN for image in addon.images)
     each = f'{{range .items[*]}}{_IMAGE}{{"\\n"}}{{end}}'
     return f"""echo '= addons'
@@ -107,7 +110,7 @@ printf '%s\\n' "$addons" | grep -E '({names})([:@ ]|$)' || true"""
 
 
 def read(lines: Iterable[str]) -> tuple[Running, ...]:
-    """Parse the answer. Raises ValueError for an invalid line."""
+    """Parse the output of the addon query. Raises ValueError for an invalid line."""
     found = []
     for line in lines:
         workload, images = line.split("\t")
@@ -128,7 +131,7 @@ def _known(image: str) -> list[tuple[Addon, Minor | None]]:
 
 
 def unsupported(installed: Iterable[str], target: str) -> list[Finding]:
-    """Addons of sloth that have no release for the target version."""
+    """Return a blocker for each of sloth's addons that has no release for the target version."""
     return [
         blocks(
             "addons",
@@ -141,7 +144,10 @@ def unsupported(installed: Iterable[str], target: str) -> list[Finding]:
 
 
 def outdated(installed: Mapping[str, str], running: str, target: str) -> list[Finding]:
-    """Warn of addons that are untested on the target. One that is known to fail blocks, if it can be upgraded first."""
+    """Warn about addons that are untested on the target version.
+
+    An addon that is known to fail blocks the upgrade, if the addon can be upgraded first.
+    """
     found = []
     for name in sorted(filter(in_catalogue, installed)):
         known = addon(name)
@@ -160,7 +166,7 @@ def outdated(installed: Mapping[str, str], running: str, target: str) -> list[Fi
 
 
 def findings(running: Sequence[Running] | None, target: str) -> list[Finding]:
-    """Addons that do not list the target version as supported. `running` None: not read."""
+    """Report the addons that do not list the target version as supported. `running` is None if the addons were not read."""
     if running is None:
         return []
     return [found for each in running if (found := _judged(each, minor(target)))]

@@ -29,7 +29,7 @@ def findings(
     components: Mapping[str, Sequence[str]] = MappingProxyType({}),
     after: Mapping[str, Sequence[str]] = MappingProxyType({}),
 ) -> list[Finding]:
-    """All findings, blockers first.
+    """Run all pre-upgrade checks, and return the findings with the blockers first.
 
     `names`: recorded nodes -> mesh address of a control-plane node, "" for a worker. `silent`: nodes that are not running or did
     not answer; those that are `waiting` hold nothing up.
@@ -50,7 +50,7 @@ def findings(
 
 
 def workload_findings(seen: Inspection, running: str, target: str) -> list[Finding]:
-    """Those that need neither nodes nor etcd."""
+    """Run the pre-upgrade checks that need neither nodes nor etcd."""
     return [
         *_apis(seen.apis, running, target),
         *check_budgets(seen.budgets),
@@ -114,7 +114,7 @@ def age(seconds: float) -> str:
 
 
 def unfinished(seen: Inspection, names: Mapping[str, str], target: str) -> list[str]:
-    """What is missing until every node runs the target and is schedulable; empty when the upgrade is complete."""
+    """List the reasons why a node does not run the target version or is not schedulable. Empty if the upgrade is complete."""
     found = []
     for name, address in names.items():
         node = seen.nodes.get(name)

@@ -29,7 +29,7 @@ Batch = Annotated[
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs of the group."""
+    """Add the subcommands of `sloth upgrade`."""
 
     @verb(group, "plan")
     def plan(options: Options, *, to: To = "", exit_code: ExitCode = False) -> Outcome:

@@ -28,7 +28,7 @@ class EtcdPlan:
 
     @property
     def text(self) -> str:
-        """`etcd: 3.6.8 → 3.6.16 → 3.7.0, one member at a time`; "" if there is no plan."""
+        """A summary such as `etcd: 3.6.8 → 3.6.16 → 3.7.0, one member at a time`, or "" if there is no plan."""
         running = ", ".join(reversed(_versions(self.members)))
         if self.route:
             return f"etcd: {' → '.join([running, *self.route])}, one member at a time"
@@ -44,7 +44,7 @@ def has_versioned_etcd(distribution: Distribution) -> bool:
 
 
 def plan_etcd(distribution: Distribution, cluster: Cluster) -> EtcdPlan:
-    """Plan for an inspected cluster, whose `version` is the target."""
+    """Plan the etcd upgrade of an inspected cluster. `cluster.version` is the target version."""
     if not has_versioned_etcd(distribution):
         return EtcdPlan(members={})
     members = {node.name: "" for node in cluster.control_plane}
@@ -65,7 +65,10 @@ def plan_etcd(distribution: Distribution, cluster: Cluster) -> EtcdPlan:
 
 
 def _plan_images(distribution: Distribution, cluster: Cluster, members: Mapping[str, str]) -> EtcdPlan:
-    """Plan where sloth chooses etcd: it keeps one that is newer than the release's, and installs a required patch itself."""
+    """Plan for a distribution in which sloth chooses the etcd version.
+
+    sloth keeps an etcd that is newer than the release's, and installs a required patch itself.
+    """
     from_source = _is_from_source(cluster)
     released = delivered_etcd(cluster.delivery) or needed_etcd(distribution.needs(cluster.version), from_source=from_source)
     target = newest([released, *members.values()])
@@ -84,7 +87,7 @@ def _plan_images(distribution: Distribution, cluster: Cluster, members: Mapping[
 
 
 def _is_from_source(cluster: Cluster) -> bool:
-    """Tell the origin of the target's etcd. A plan has no artifacts, but only built images have a tag with `v`."""
+    """Return whether the target's etcd is built from source. A plan has no artifacts, but only built images have a `v` tag."""
     for artifact in cluster.delivery.artifacts:
         if artifact.name == "etcd":
             return artifact.origin == "source"
@@ -94,7 +97,7 @@ def _is_from_source(cluster: Cluster) -> bool:
 
 
 def _plan_bundled(distribution: Distribution, cluster: Cluster, members: Mapping[str, str]) -> EtcdPlan:
-    """Plan where etcd is part of the release, so that only another release can help."""
+    """Plan for a distribution whose releases bundle etcd, so that only another release can resolve a version conflict."""
     bundled = {version: needed_etcd(distribution.needs(version)) for version in distribution.versions()}
     target = bundled.get(cluster.version, "")
     assumed = target or _worst_case(bundled, cluster, newest(members.values()))

@@ -40,7 +40,7 @@ class Webhook:
 
 @dataclass(frozen=True, kw_only=True)
 class Extensions:
-    """The data of all checks."""
+    """The webhooks, unavailable API services and kube-system images that the checks examine."""
 
     webhooks: tuple[Webhook, ...] = ()
     ill_services: tuple[tuple[str, str], ...] = ()  # API services that are not available, and why
@@ -48,7 +48,10 @@ class Extensions:
 
 
 def question(kubectl: str) -> str:
-    """Shell text, a part of the query. Lists endpoints only for services of webhooks."""
+    """Return the part of the query script that lists API services, webhooks and images.
+
+    Lists endpoints only for the services of webhooks.
+    """
     hooks = "validatingwebhookconfigurations,mutatingwebhookconfigurations"
     each = '{range .items[*]}%s{"\\n"}{end}'
     wanted = '/^=$/ {then = 1; next} !then {want[$3]; next} $1 in want {print $1 "\\t" gsub(/true/, "", $2)}'
@@ -67,7 +70,7 @@ echo '= images'
 
 
 def read(parts: Mapping[str, Sequence[str]]) -> Extensions:
-    """Parse the answer by the sections of `question`. Raises ValueError."""
+    """Parse the sections that the extension query prints. Raises ValueError."""
     ready: dict[str, int] = {}
     for line in parts.get("endpoints", ()):
         service, _, count = line.partition("\t")
@@ -113,7 +116,10 @@ def _ill(line: str) -> tuple[str, str]:
 
 
 def findings(seen: Extensions, components: Mapping[str, Sequence[str]], after: Mapping[str, Sequence[str]]) -> list[Finding]:
-    """All findings. `components`, `after`: workload -> versions for the current and the target version."""
+    """Check the webhooks, API services and components.
+
+    `components` and `after` map each workload to its versions for the current and the target Kubernetes version.
+    """
     found = [each for hook in seen.webhooks for each in _hook(hook)]
     for name, reason in seen.ill_services:
         text = f"API service {name} is not available{f' ({reason})' if reason else ''}: namespaces cannot be deleted meanwhile"

@@ -24,7 +24,7 @@ from sloth.phases.unpin_images import UnpinImages
 
 
 def plan_phases(tools: Tools) -> list[Phase]:
-    """The phases of `upgrade plan`: one question per node, one about the whole cluster. Changes nothing."""
+    """Return the phases of `upgrade plan`: one query per node, and one about the whole cluster. They change nothing."""
     return [
         Survey(keeps_stopped=True),
         Connect(tools.login_for, rotate=False),
@@ -34,7 +34,7 @@ def plan_phases(tools: Tools) -> list[Phase]:
 
 
 def apply(tools: Tools, pace: Pace, prediction: Phase | None = None, *, by: str = "") -> list[Phase]:
-    """The phases of `upgrade apply`, in order. `prediction` names the outage, unless a question has done so."""
+    """Return the phases of `upgrade apply`, in order. `prediction` reports the outage, unless a prompt has already done so."""
     return [
         *plan_phases(tools),
         *([prediction] if prediction else []),

@@ -1,4 +1,4 @@
-"""Turns any failure during an upgrade into its stop."""
+"""Converts any failure during an upgrade into the error `upgrade/halted`, which stops the upgrade."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ RESUME = "sloth upgrade apply --resume"
 
 
 def halt_on_failure(what: str, cluster: Cluster) -> Halt:
-    """Return the wrapper for a part of a phase. `what` says what has failed then."""
+    """Return a wrapper that halts the upgrade if a part of a phase fails. `what` describes the failure in the error."""
 
     def make_error(cause: str, *, detail: str, where: str, hint: str) -> KubernetesError:
         summary = f"the upgrade to {cluster.version} halted: {what}: {cause}"

@@ -19,7 +19,7 @@ from sloth.versions.removed_apis import DROPPED, Removed, requested
 
 @dataclass(frozen=True, kw_only=True)
 class Inspection(Overview):
-    """The parsed answer."""
+    """The parsed response to the cluster query that precedes an upgrade."""
 
     apis: tuple[Removed, ...] | None = None  # deprecated APIs that were requested; None = not read
     extensions: Extensions = field(default_factory=Extensions)
@@ -29,7 +29,10 @@ class Inspection(Overview):
 
 
 def question(kubectl: str, addresses: Sequence[str], snapshots: str) -> str:
-    """The shell text. `addresses`: mesh addresses of control-plane nodes; `snapshots`: folder of etcd snapshots. Only reads."""
+    """Return the read-only shell script that inspects the cluster.
+
+    `addresses` are the control-plane nodes' mesh addresses; `snapshots` is the directory of etcd snapshots.
+    """
     servers = " ".join(addresses)
     at = "--server=https://$address:6443"
     return f"""{overview_question(kubectl, addresses)}
@@ -47,7 +50,7 @@ true"""
 
 
 def dropped_question(kubectl: str, apis: Sequence[Removed]) -> str:
-    """Return shell text that tells for each API whether it has objects. One that is switched off has none."""
+    """Return a shell script that prints for each API whether it has objects. A disabled API has no objects."""
     lines = ["echo '= dropped'"]
     for api in apis:
         lines += [

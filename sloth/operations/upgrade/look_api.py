@@ -24,7 +24,7 @@ Object = Mapping[str, Any]
 
 
 def inspect(client: Client, _say: object = None) -> Inspection:
-    """Budgets, deprecated APIs, webhooks, API services and well-known software. Raises ApiError."""
+    """Read the disruption budgets, deprecated APIs, webhooks, API services and well-known addons. Raises ApiError."""
     workloads = {kind: list(client.each(kind, "*")) for kind in WORKLOADS.split(",")}
     images = [f"{client.resource(kind).kind} {_name(item)}\t{_images(item)}" for kind in workloads for item in workloads[kind]]
     templates = [item for items in workloads.values() for item in items]

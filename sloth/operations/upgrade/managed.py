@@ -1,4 +1,4 @@
-"""The upgrade of a managed cluster: control plane, the cloud's addons, then pool after pool. Each is one run of the engine."""
+"""Upgrades a managed cluster: the control plane, the cloud's addons, then each pool. Each step is one Pulumi run."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ from sloth.phases.server import api_order
 
 
 def steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
-    """What is missing until everything runs that minor: a title, and the layout after it.
+    """Yield the title and the resulting layout of each step that remains until everything runs the minor version `target`.
+
+    Pools that lag behind come first, because EKS upgrades no control plane before them.
 
     Pools that lag behind come first, because EKS upgrades no control plane before them.
     """
@@ -48,7 +50,7 @@ def list_outdated_pools(layout: Layout, target: str) -> set[str]:
 
 @dataclass
 class Look:
-    """Reads the versions on offer, and the data of the checks. Changes nothing."""
+    """A phase that reads the versions that the cloud offers, and the data for the pre-upgrade checks. Changes nothing."""
 
     offered: list[str] = field(default_factory=list)  # as exact versions
     seen: Inspection = field(default_factory=Inspection)
@@ -62,7 +64,7 @@ class Look:
         return cluster
 
     def findings(self, cluster: Cluster, target: str) -> list[Finding]:
-        """For an exact target, blockers first."""
+        """Return the findings for an upgrade to the exact version `target`, with the blockers first."""
         layout, installed = current(cluster), cluster.record.addons
         found = [
             blocks("nodes", f"pool {pool.name} has {ready} of {pool.count} nodes Ready", "sloth status")
@@ -79,13 +81,13 @@ class Look:
 
 @dataclass(frozen=True)
 class UpgradeAtService:
-    """Each step is saved when it is done; the next run learns the rest from the survey."""
+    """A phase that upgrades a managed cluster. Each finished step is saved; the next run learns the rest from the survey."""
 
     target: str  # exact
     title: str = "Upgrade"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises MachinesError, with the budgets that allow no eviction."""
+        """Apply the remaining upgrade steps. Raises MachinesError, which names the disruption budgets that allow no eviction."""
         layout = current(cluster)
         note: dict[str, Any] = {"to": self.target, "from": cluster.version, **cluster.record.upgrade}
         yield UpdateRecord(change=lambda record: replace(layout.into(record), upgrade=note))
@@ -124,7 +126,7 @@ def _require_new_nodes(cluster: Cluster) -> None:
 
 
 def _name_budgets(cluster: Cluster) -> Generator[Order, Any, str]:
-    """The cloud says only that it could not evict a pod."""
+    """Return a text that names the disruption budgets that allow no eviction. The cloud only says that an eviction failed."""
     try:
         seen: Inspection = yield api_order("read budgets", None, cluster, inspect, changes=False)
     except (ConnectError, KubernetesError):
@@ -134,7 +136,7 @@ def _name_budgets(cluster: Cluster) -> Generator[Order, Any, str]:
 
 
 def _finished(record: Record, minor: str) -> Record:
-    """Of the recorded spec only the version changes, as no other edit was applied."""
+    """Return the state after a finished upgrade. Only the version of the saved spec changes, as no other edit was applied."""
     spec = record.document["spec"]
     spec = {**spec, "kubernetes": {**spec["kubernetes"], "version": minor}}
     return replace(record, upgrade={}, document={**record.document, "spec": spec})

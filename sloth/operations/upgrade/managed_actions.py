@@ -1,4 +1,4 @@
-"""The work of `sloth upgrade` on a managed cluster."""
+"""Implements `sloth upgrade` for a managed cluster."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from sloth.versions.removed_apis import between
 
 
 def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
-    """The data of `upgrade plan`. Raises SlothError."""
+    """Return the output data of `sloth upgrade plan` for a managed cluster. Raises SlothError."""
     cluster, look, wanted = _inspect_cluster(context, to)
     wanted = wanted or proposed(cluster.version, look.offered)
     layout = current(cluster)
@@ -64,7 +64,7 @@ def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
 
 
 def upgrade_managed(context: RunContext, to: str, *, resume: bool, yes: bool) -> Outcome:
-    """Raises SlothError, also if the upgrade stops."""
+    """Check, confirm and run the upgrade of a managed cluster. Raises SlothError, also if the upgrade stops."""
     asked = "" if context.loaded.omits_version else minor_of(context.loaded.spec.kubernetes.version)
     cluster, look, wanted = _inspect_cluster(context, to, resume=resume)
     wanted, name = wanted or cluster.version, cluster.spec.name
@@ -103,7 +103,7 @@ def inspect_managed(context: RunContext) -> tuple[Cluster, Look]:
 
 
 def _inspect_cluster(context: RunContext, to: str, *, resume: bool = False) -> tuple[Cluster, Look, str]:
-    """The result of `inspect_managed`, and the exact target or ""."""
+    """Inspect the managed cluster. Return the cluster, the inspection, and the exact target version or ""."""
     record, asked = context.record, context.loaded.spec.kubernetes.version
     cluster, look = inspect_managed(context)
     spec = newer(asked, cluster.version)  # the cloud may have moved on by itself

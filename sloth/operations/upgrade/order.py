@@ -1,4 +1,4 @@
-"""The nodes of an upgrade, as its plan and its question list them."""
+"""Formats the order in which nodes are upgraded, for the plan and the confirmation prompt."""
 
 from __future__ import annotations
 

@@ -31,7 +31,10 @@ from sloth.phases.unknown_keys import refuse_unknown_keys
 
 @dataclass(frozen=True)
 class BeginUpgrade:
-    """`cluster.version` is the target. The snapshot is saved only before the first change."""
+    """A phase that checks and records an upgrade to `cluster.version`.
+
+    The etcd snapshot is saved only before the first change.
+    """
 
     distribution: Distribution
     now: Callable[[], float] = field(default=time.time, repr=False)
@@ -39,7 +42,7 @@ class BeginUpgrade:
     by: str = ""  # a command that may resume it unasked, until a person takes it over
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError `upgrade/blocked` with all blockers."""
+        """Run the checks, save a snapshot, and record the upgrade. Raises KubernetesError `upgrade/blocked` with all blockers."""
         refuse_unknown_keys(cluster)
         found = check(self.distribution, cluster, self.now())
         refuse([each for each in found if each.severity == Severity.CRITICAL], cluster.version)
@@ -74,7 +77,7 @@ class BeginUpgrade:
 
 
 def check(distribution: Distribution, cluster: Cluster, now: float) -> list[Finding]:
-    """Findings for this cluster, whose `version` is the target."""
+    """Run all pre-upgrade checks on the cluster, and return the findings. `cluster.version` is the target version."""
     brings = distribution.components if isinstance(distribution, BringsComponents) else lambda _: {}
     found = findings(
         read_inspection(cluster),

@@ -25,13 +25,13 @@ from sloth.phases.quorum import guard_restart, other_server
 
 @dataclass(frozen=True)
 class UpgradeEtcd:
-    """Moves the members where sloth chooses etcd. A bundled etcd comes with its node."""
+    """A phase that upgrades the etcd members if sloth chooses the etcd version. A bundled etcd is upgraded with its node."""
 
     distribution: Distribution
     title: str = "Upgrade etcd"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Skips members that have a version already. Raises KubernetesError."""
+        """Upgrade the members through each planned version, and skip those that already run it. Raises KubernetesError."""
         plan = plan_etcd(self.distribution, cluster)
         if not plan.members:
             return cluster
@@ -46,7 +46,7 @@ class UpgradeEtcd:
         return replace(cluster, record=saved)
 
     def _move_all(self, cluster: Cluster, members: Mapping[str, str], version: str) -> Generator[Order, Any, Mapping[str, str]]:
-        """Return the members' versions when all have reported this one."""
+        """Upgrade the members to `version` one at a time. Return the members' versions once all have reported `version`."""
         for name in behind(members, version):
             node = cluster.node(name)
             yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=RESUME)
@@ -69,7 +69,7 @@ class UpgradeEtcd:
 
 
 def guard_bundled_etcd(distribution: Distribution, cluster: Cluster, upgraded: Node, node: Node) -> Generator[Order, Any, None]:
-    """Refuse to give `node` the release of `upgraded` if its etcd, which is known only now, breaks the rule."""
+    """Refuse to upgrade `node` if its etcd cannot move to the bundled version, which is known only from the `upgraded` node."""
     if isinstance(distribution, ChoosesEtcd):
         return
     members = yield from read_etcd_versions(distribution, cluster)

@@ -22,13 +22,16 @@ from sloth.phases.rolling.halt import each
 
 @dataclass(frozen=True)
 class FinishUpgrade:
-    """The only place that changes the recorded version."""
+    """A phase that verifies the upgrade and saves the new version. No other code changes the version in the state."""
 
     distribution: Distribution
     title: str = "Check after the upgrade"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError `upgrade/unfinished` with the missing parts, `upgrade/halted` if workloads do not recover."""
+        """Check all nodes and workloads, then save the new version.
+
+        Raises KubernetesError `upgrade/unfinished` with the missing parts, and `upgrade/halted` if workloads do not recover.
+        """
         server = server_of(cluster)
         stopping = halt_on_failure("the cluster has problems", cluster)
         answers = yield from stopping(each(Each(title=self.title, scripts={server.name: self._read_final_state(cluster)})))

@@ -32,7 +32,7 @@ MISSING_COPIES = "upgrade.missing-copies"
 
 @dataclass(frozen=True)
 class InspectCluster:
-    """One question to Kubernetes and one to etcd, whatever the size of the cluster."""
+    """A phase that inspects the cluster with one query to Kubernetes and one to etcd, whatever the cluster's size."""
 
     distribution: Distribution
     title: str = "Check versions and workloads"
@@ -75,7 +75,7 @@ def server_of(cluster: Cluster) -> Node:
 
 
 def ask(distribution: Distribution, cluster: Cluster) -> Script[str]:
-    """The question for a control-plane node. Returns the raw answer."""
+    """Run the inspection query on a control-plane node, and return the raw output."""
     command = kubectl(distribution)
     addresses = [node.mesh_address for node in cluster.control_plane]
     results = yield from run_steps(
@@ -136,7 +136,7 @@ def runs_target(lease: Lease, cluster: Cluster) -> bool:
 
 
 def kubectl(distribution: Distribution) -> str:
-    """Kubectl on a control-plane node. Raises UsageError if the distribution does not support it."""
+    """Return the kubectl command for a control-plane node. Raises UsageError if the distribution has none."""
     if isinstance(distribution, HasKubectl):
         return distribution.kubectl()
     raise unable(distribution)
@@ -150,7 +150,7 @@ def require_upgrades(distribution: Distribution) -> Upgrades:
 
 
 def unable(distribution: Distribution) -> UsageError:
-    """The error for a distribution without upgrades in place."""
+    """Return the error for a distribution that does not support in-place upgrades."""
     return UsageError(
         "upgrade/not-supported",
         f"sloth cannot upgrade distribution {distribution.name}",

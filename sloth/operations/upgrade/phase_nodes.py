@@ -34,13 +34,13 @@ from sloth.phases.upgrade_node import BEGUN, HOLDS, upgrade_node
 
 @dataclass(frozen=True)
 class Preload:
-    """Copy the new version's images for pods on all nodes to every node that is not upgraded yet."""
+    """A phase that copies the new version's images, for pods that run on all nodes, to every node that is not upgraded yet."""
 
     distribution: Distribution
     title: str = "Copy images of the new version"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """All nodes in parallel, one round trip each."""
+        """Copy the images to all nodes in parallel, with one round trip per node."""
         if isinstance(self.distribution, Preloads):
             todo = [node for node in cluster.answering if not done(node, cluster, self.distribution)]
             scripts = {node.name: once(list(self.distribution.preload(node, cluster.at(node.name)))) for node in todo}
@@ -51,14 +51,14 @@ class Preload:
 
 @dataclass(frozen=True)
 class UpgradeControlPlane:
-    """Control-plane nodes, one at a time, with a quorum check before and a health gate after each."""
+    """A phase that upgrades the control-plane nodes one at a time, with a quorum check before and a health gate after each."""
 
     distribution: Distribution
     pace: Pace
     title: str = "Upgrade the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Skips upgraded nodes."""
+        """Upgrade each control-plane node that is not upgraded yet."""
         todo = [node for node in cluster.control_plane if not done(node, cluster, self.distribution)]
         upgraded = [node for node in cluster.control_plane if node not in todo]
         for node in todo:
@@ -76,14 +76,14 @@ class UpgradeControlPlane:
 
 @dataclass(frozen=True)
 class UpgradeWorkers:
-    """Workers: the canary, then batches, each after a pause."""
+    """A phase that upgrades the workers: first the canary, then the batches, each after a pause."""
 
     distribution: Distribution
     pace: Pace
     title: str = "Upgrade workers"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Skips upgraded nodes."""
+        """Upgrade the workers that are not upgraded yet."""
         todo = [node.name for node in cluster.answering_workers if not done(node, cluster, self.distribution)]
         limits = pools(cluster, read_inspection(cluster))
         groups = batches(todo, len(cluster.workers), self.pace.batch, canary=self.pace.canary, pools=limits)
@@ -106,7 +106,10 @@ def _make_turn(distribution: Distribution, cluster: Cluster, server: Node, pace:
 def _await_turn(
     turn: Turn, pace: Pace, cluster: Cluster, names: Sequence[str], *, after: Sequence[str]
 ) -> Generator[Order, Any, None]:
-    """Pause, and check the upgraded nodes `after` which these come. Raises KubernetesError, also if it is too late for them."""
+    """Pause before the batch `names`, and check the upgraded nodes in `after`.
+
+    Raises KubernetesError, also if it is too late to begin the batch.
+    """
     seen = read_inspection(cluster).nodes
     # A turn that an earlier run has begun is always finished: the cluster may be unwell until then.
     begun = {*cluster.record.upgrade.get(BEGUN, ()), *(name for name, node in seen.items() if node.drained)}

@@ -1,4 +1,4 @@
-"""Phase: predict which workloads are down while the nodes are upgraded in turn."""
+"""Phase: predict which workloads are down while the nodes are upgraded in batches."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.phases.rolling.checks import pools
 
 @dataclass
 class PredictUpgrade:
-    """Fills `outages` after `InspectCluster`, and changes nothing. With `warns` they are shown too."""
+    """A phase that fills `outages` and changes nothing. It runs after `InspectCluster`. With `warns`, it also shows them."""
 
     pace: Pace
     warns: bool = False

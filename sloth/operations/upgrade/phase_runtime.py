@@ -17,13 +17,16 @@ from sloth.phases.rolling.gate import nodes_are_well
 
 @dataclass(frozen=True)
 class PatchRuntime:
-    """One node at a time, workers first. Pods keep running while containerd restarts, so no node is drained."""
+    """A phase that patches containerd and runc on one node at a time, workers first.
+
+    Pods keep running while containerd restarts, so no node is drained.
+    """
 
     distribution: Distribution
     title: str = "Patch the container runtime"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Stops at the first node that is not healthy afterwards."""
+        """Patch and check each node. Stops at the first node that is not healthy afterwards."""
         for node in (*cluster.answering_workers, *cluster.answering_control_plane):
             recorded = cluster.record.node(node.name)
             if recorded.missed or not recorded.joined:  # it may need a drain or a join first

@@ -12,7 +12,9 @@ _UNLIMITED_EVENTS = (1, 37)  # CHANGELOG-1.37.md
 
 
 def setting_findings(cluster: Cluster, etcd: str) -> list[Finding]:
-    """Check the spec, and what nodes have, for `cluster.version` with that version of etcd.
+    """Check the settings in the spec and on the nodes against `cluster.version` and the etcd version `etcd`.
+
+    Nodes restart with new programs before they get new settings, so removing a setting from the spec is not enough.
 
     Nodes restart with new programs before they get new settings, so it is not enough to remove one from the spec.
     """

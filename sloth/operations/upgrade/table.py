@@ -22,12 +22,12 @@ _COLOUR = {"Ready": "green", "NotReady": "red", "unknown": "yellow"}
 
 
 def upgrade_plan(data: dict[str, Any], options: Options) -> None:
-    """Print it."""
+    """Print the upgrade plan to standard output."""
     show_upgrade_plan(data, stdout(options), options)
 
 
 def show_upgrade_plan(data: dict[str, Any], console: Console, options: Options = Options()) -> None:  # noqa: B008  frozen
-    """The same on this console."""
+    """Print the upgrade plan to `console`."""
     findings = data["findings"]
     if not options.verbose:
         findings = _fold_findings([row for row in findings if row["check"] != "snapshot"])  # the upgrade takes one itself
@@ -47,7 +47,7 @@ def show_upgrade_plan(data: dict[str, Any], console: Console, options: Options =
 
 
 def _fold_findings(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Show the first of many that are alike. A finding about a node begins with its name."""
+    """Reduce each group of similar findings to its first finding. A finding about a node begins with the node's name."""
     groups = group_alike(rows, lambda row: (row["level"], row["check"], generalize(row["text"], row["text"].split()[:1])))
     folded = []
     for first, *others in groups:

@@ -1,4 +1,4 @@
-"""What the verbs of `sloth volumes` do."""
+"""Implements `sloth volumes list` and `sloth volumes reset`."""
 
 from __future__ import annotations
 

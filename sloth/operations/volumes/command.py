@@ -55,7 +55,7 @@ Claim = Annotated[str, typer.Argument(metavar="CLAIM", help="NAMESPACE/NAME of t
 
 
 def register(group: typer.Typer) -> None:
-    """Add the verbs."""
+    """Add the subcommands of `sloth volumes`."""
 
     @verb(group, "list")
     def list_(options: Options) -> Outcome:

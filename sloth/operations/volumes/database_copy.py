@@ -21,7 +21,7 @@ from sloth.phases.server import api_order
 
 @dataclass
 class OfferDatabase:
-    """Label the new PVC, so that the entry with its name may use it, and find the `values` that fit its data."""
+    """A phase that labels the new PVC, so that a `postgres` entry of that name may use it, and finds the entry's `values`."""
 
     result: ClaimResult
     source: str  # the PVC of the original database

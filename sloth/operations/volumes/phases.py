@@ -21,7 +21,7 @@ from sloth.phases.server import api_servers
 
 @dataclass(frozen=True)
 class ResetVolumes:
-    """Give claims new volumes, and give up waiting copies. `report` gets each volume's name and result."""
+    """A phase that gives PVCs new volumes, and deletes waiting volume backups. `report` gets each volume's name and result."""
 
     views: Sequence[VolumeView]
     copies: Copies | None
@@ -34,7 +34,7 @@ class ResetVolumes:
     title: str = "Reset volumes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Checks all before it changes one. Raises UsageError, KubernetesError."""
+        """Reset the volumes. Checks all volumes before changing any. Raises UsageError, KubernetesError."""
         waiting = [view for view in self.views if view.waiting and view.volume.is_among(self.names)]
         if not self.lose_volumes:
             refuse_waiting(waiting)
@@ -104,7 +104,7 @@ def _refuse_doubt(doubts: Mapping[str, str]) -> None:
 
 
 def _refuse_copied(views: Sequence[VolumeView]) -> None:
-    """Raise KubernetesError if a backup has their data: an application that starts empty soon has two histories."""
+    """Raise KubernetesError if a backup has these volumes' data. An application that starts empty diverges from its backup."""
     if views:
         copies = [f"{view.volume.title}: {view.backup_details}" for view in views]
         raise KubernetesError(

@@ -27,7 +27,7 @@ class Target:
 
     @property
     def result(self) -> str:
-        """What `reset` did, for people."""
+        """A message for the user that describes the result of the reset."""
         if self.new_claim is None:
             return f"deleted {self.volume.title}"
         if self.volume.provisioned:
@@ -36,7 +36,7 @@ class Target:
 
 
 def find_targets(names: Sequence[str], client: Client, _say: object = None) -> list[Target]:
-    """The volumes with these names, or of these claims. Raises UsageError, KubernetesError."""
+    """Find the volumes to reset. Each name is that of a volume or of a PVC. Raises UsageError, KubernetesError."""
     targets: dict[str, Target] = {}
     for item in client.list("persistentvolumes"):
         saved = item["metadata"].get("annotations", {}).get(SAVED_CLAIM)

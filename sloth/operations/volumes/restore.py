@@ -33,7 +33,10 @@ _RESTORE = Command("volumes-restore", RECOVERING, on_managed=NO_VOLUMES)
 def restore_volumes(
     options: Options, names: Sequence[str], backup: str, *, at: str | None = None, allowed: bool = False, new_volume: bool = False
 ) -> Outcome:
-    """Give claims the data of their copies. Raises SlothError; before any change, unless a copy is damaged or a node fails."""
+    """Restore the data of PVCs from their volume backups.
+
+    Raises SlothError, before any change unless a volume backup is damaged or a node fails.
+    """
     moment = None if at is None else parse_moment(at)
     loaded = known_spec(options)
     guard_protection(options, loaded, "its data cannot be replaced")
@@ -57,7 +60,7 @@ def restore_volumes(
 
 
 def restore_path(options: Options, name: str, backup: str, path: str, *, allowed: bool = False) -> Outcome:
-    """Give a claim one file or folder of its copy, and leave the rest. Raises SlothError."""
+    """Restore one file or directory of a PVC from its volume backup, and leave the rest unchanged. Raises SlothError."""
     path = normalize_member(path)
     loaded = known_spec(options)
     guard_protection(options, loaded, "its data cannot be replaced")
@@ -108,7 +111,7 @@ def _require_all(results: list[ClaimResult]) -> list[ClaimResult]:
 
 
 def _limit(wanted: Wanted, planned: ClaimResult) -> Wanted:
-    """Allow no more than the question says: a node may return, or stop, while it is open."""
+    """Limit a restore to the actions that the user confirms, because a node may return or stop while the prompt is open."""
     return replace(wanted, overwrite=planned.action in ("filled", "replaced"), leaves_silent_node=planned.action == "moved")
 
 

@@ -64,7 +64,7 @@ class DrainUsersLast:
     moves: Sequence[Move]
 
     def __call__(self, nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: Callable[[str], None]) -> bool:
-        """Drain the nodes, and raise the same errors as `empty`."""
+        """Drain the nodes, and evict the pods of the moving volumes last. Raises the same errors as a normal drain."""
         users = {key_of(dict(pod)) for move in self.moves if move.volume.bound for pod in list_pods(client, move.volume)}
         if users:
             empty({name: replace(rules, keep=users) for name, rules in nodes.items()}, why, then, client, say)

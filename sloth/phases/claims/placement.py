@@ -39,7 +39,7 @@ class Room:
 
 
 def read_room(answer: object, node: str, cluster: Cluster) -> Room | None:
-    """Parse a node's response to `ask_for_room`, or return None if there is no valid response."""
+    """Parse a node's response to the query for free disk space, or return None if there is no valid response."""
     if isinstance(answer, Interrupted):
         raise answer
     match = re.fullmatch(r"(\d+) (\d+)( folder)?", " ".join(answer.out.split())) if isinstance(answer, Result) else None

@@ -18,7 +18,7 @@ _CHOOSE += "END { if (nodes == 1 && ready > 1) print pod }"
 
 @dataclass(frozen=True)
 class SpreadDns:
-    """A phase that deletes one of the crowded DNS pods. The scheduler prefers a different node for the replacement."""
+    """A phase that deletes one DNS pod if all share a node. The scheduler prefers a different node for the replacement."""
 
     distribution: Distribution
     title: str = "Spread DNS"

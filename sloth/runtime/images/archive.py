@@ -1,4 +1,4 @@
-"""Image archives on this machine: written by `docker save` and others, and the names of the images in them."""
+"""Opens the image archives that `docker save` and similar tools write on this machine, and reads the names of their images."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ class Archive:
 
     @cached_property
     def architectures(self) -> frozenset[str]:
-        """Those of its images; empty if it does not tell. Configurations are its only small JSON files with `rootfs`."""
+        """The architectures of the archive's images, or an empty set if the archive does not state them.
+
+        The image configurations are its only small JSON files with `rootfs`.
+        """
         found = set()
         with tarfile.open(self.path) as tar:
             for member in [each for each in tar if each.isfile() and each.size < 1 << 20]:
@@ -53,7 +56,7 @@ class Archive:
             return hashlib.file_digest(stream, "sha256").hexdigest()
 
     def to_keep(self, nodes: Sequence[str]) -> list[KeptImage]:
-        """Its images, for these nodes; without any, for all."""
+        """Describe the archive's images as images to keep for these `nodes`, or for all nodes if `nodes` is empty."""
         return [
             KeptImage(
                 name=name,
@@ -69,7 +72,7 @@ class Archive:
 
 @contextmanager
 def archive(image: str) -> Iterator[Archive]:
-    """The archive or OCI layout at that path, or that image of this machine's container engine. Raises UsageError."""
+    """Yield the archive or OCI layout at the path `image`, or that image from the local container engine. Raises UsageError."""
     with TemporaryDirectory(prefix="sloth-image-") as folder:
         source, work = Path(image), Path(folder)
         if source.is_file() or (source / "oci-layout").is_file():
@@ -127,7 +130,7 @@ def _prepare(source: Path, work: Path) -> tuple[Path, tuple[str, ...]]:
 
 
 def _name_in(annotations: dict[str, str]) -> str:
-    """The full name of an image of an OCI index; "" if it has none, or only a tag."""
+    """Return the full image name from an OCI index entry's annotations, or "" if they have no name or only a tag."""
     name = annotations.get(_NAME) or annotations.get(_OCI_NAME, "")
     return full_name(name) if annotations.get(_NAME) or set(name) & set("/:@") else ""
 
@@ -144,7 +147,7 @@ def _useless(path: Path, why: str) -> UsageError:
 
 
 def full_name(name: str) -> str:
-    """The name on nodes: with its registry and tag, as Docker completes short names."""
+    """Return the name that nodes use for an image, completed with its registry and tag as Docker completes short names."""
     registry, _, path = name.partition("/")
     if not path or not ("." in registry or ":" in registry or registry == "localhost"):
         registry, path = "docker.io", name

@@ -1,4 +1,4 @@
-"""Phases: import images into the nodes' container runtime, list them, and delete them."""
+"""Contains the phases that import images into the nodes' container runtime, list the images, and delete them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from sloth.runtime.images.archive import Archive
 
 @dataclass(frozen=True, kw_only=True)
 class Load:
-    """Copy archives to the nodes and import them. A node skips those that it has already."""
+    """A phase that copies archives to the nodes and imports them. A node skips the archives that it already has."""
 
     distribution: Distribution
     archives: Sequence[Archive]
@@ -73,7 +73,7 @@ class List:
     title: str = "List images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """One question per node."""
+        """List the loaded images, with one query per node."""
         scripts = {node.name: self._script() for node in _chosen(cluster, ())}
         cluster, answers = yield from _on_each(cluster, self.title, scripts)
         for node, names in answers.items():
@@ -89,7 +89,7 @@ class List:
 
 @dataclass(frozen=True, kw_only=True)
 class Remove:
-    """Delete an image from the nodes that have it. Running containers keep theirs."""
+    """A phase that deletes an image from the nodes that have it. Running containers keep their image."""
 
     distribution: Distribution
     image: str
@@ -105,7 +105,10 @@ class Remove:
 
 
 def note_images(cluster: Cluster, images: Sequence[str], nodes: Collection[str], change: str) -> PhaseRun:
-    """Record the change for those of the nodes (empty = all) that are away. For the others it replaces an earlier note."""
+    """Record the image change as missed for the unreachable `nodes` (empty means all).
+
+    For the reachable nodes, an earlier missed change is cleared.
+    """
     chosen = [lease.name for lease in cluster.record.leases if not nodes or lease.name in nodes]
     away = [name for name in chosen if name in cluster.silent_members]
     keys = [missed.IMAGE + image for image in images]
@@ -122,7 +125,7 @@ def note_images(cluster: Cluster, images: Sequence[str], nodes: Collection[str],
 
 
 def _on_each(cluster: Cluster, title: str, scripts: Mapping[str, Script[Any]]) -> Generator[Order, Any, tuple[Cluster, Any]]:
-    """Run the scripts on the nodes that answer. Raises the errors of the others if there is none."""
+    """Run the scripts on the reachable nodes. If no node responds, the errors of the unreachable nodes are raised."""
     cluster, answers = yield from ask_answering(cluster, title, scripts)
     if not answers:
         raise_all(title, [cluster.silent[name] for name in scripts])
@@ -130,14 +133,14 @@ def _on_each(cluster: Cluster, title: str, scripts: Mapping[str, Script[Any]]) -
 
 
 def _chosen(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:
-    """Running nodes, or those with these names. Raises UsageError."""
+    """Return the named nodes, or all running nodes if `names` is empty. Raises UsageError."""
     if not cluster.nodes:
         raise UsageError("usage/not-running", f"no node of {cluster.spec.name} is running", hint="sloth up")
     return require_running(cluster, names) if names else cluster.nodes
 
 
 def ctr_of(distribution: Distribution) -> str:
-    """The nodes' containerd client. Raises UsageError if the distribution does not support it."""
+    """Return the command of the nodes' containerd client. Raises UsageError if the distribution does not support it."""
     if not isinstance(distribution, HasContainerd):
         raise UsageError(
             "usage/not-able",

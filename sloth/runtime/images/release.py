@@ -1,4 +1,4 @@
-"""Releases the loaded images that newer tags have replaced, so that deploys without a registry do not fill the disks."""
+"""Unpins the loaded images that newer tags have replaced, so that deploys without a registry do not fill the disks."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _WORKLOADS = "pods replicasets deployments statefulsets daemonsets controllerrev
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
-    """Unpin the replaced images that nothing names, and forget them. The kubelet deletes them when it needs the space."""
+    """A phase that unpins the replaced images that nothing refers to, and removes them from the state.
+
+    The kubelet deletes them when it needs the space.
+    """
 
     tools: Tools
     loaded: Collection[str]  # by this command
@@ -39,7 +42,7 @@ class Release:
     title: str = "Release old images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Release nothing while a node is unreachable, or while it is unknown what the cluster needs."""
+        """Unpin the unused images, unless a node is unreachable or the images that the cluster needs are unknown."""
         old = [name for name in _list_replaced(cluster.record.loaded_images) if name not in self.loaded]
         if not old or cluster.silent:
             return cluster
@@ -79,13 +82,19 @@ class Release:
 
 
 def _list_replaced(names: Sequence[str]) -> list[str]:
-    """`names` are in the order of loading. A pod may name `latest` without its tag, and `sloth micro` removes its own images."""
+    """List the images that newer tags have replaced. `names` are in the order of loading.
+
+    `latest` is skipped because a pod may name it without its tag, and `sloth micro` removes its own images.
+    """
     tagged = [name for name in names if "@" not in name and not name.endswith(":latest") and not name.startswith(OF_SERVICES)]
     repositories = list(map(strip_tag, tagged))
     return [name for at, name in enumerate(tagged) if repositories[at + 1 :].count(repositories[at]) >= NEWEST_TAGS]
 
 
 def _is_named(image: str, texts: Sequence[str]) -> bool:
-    """Search for the shortest spelling anywhere, because an operator's pod may name an image in a variable."""
+    """Return whether any of the `texts` contains the image's shortest name.
+
+    The search covers the whole text, because an operator's pod may name an image in a variable.
+    """
     pattern = re.compile(rf"{re.escape(image.rpartition('/')[2])}(?![\w.-])")
     return any(map(pattern.search, texts))

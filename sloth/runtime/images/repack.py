@@ -20,7 +20,10 @@ _ZSTD_SKIPPABLE = b"\x2a\x4d\x18"  # after the first byte; pzstd begins with suc
 
 
 def to_tar(source: Path, target: Path) -> Path:
-    """Return a tar file that is plain or has gzip: `source` itself, or `target`. Raises UsageError, OSError, EOFError."""
+    """Return a plain or gzipped tar file: `source` itself, or its conversion at `target`.
+
+    Raises UsageError, OSError or EOFError.
+    """
     if source.is_dir():
         with tarfile.open(target, "w", dereference=True) as tar:
             for part in ("oci-layout", "index.json", "blobs"):

@@ -28,7 +28,7 @@ def make_installer(context: OpenRun) -> Installer | None:
 
 
 def with_environment(loaded: Loaded, overlays: Sequence[str]) -> Loaded:
-    """Treat a spec from the state as one that inherits its cloud logins, because the state has only the merged files."""
+    """Mark a spec from the state as an environment that inherits its cloud logins. The state has only the merged files."""
     if overlays and not (loaded.environment.file or loaded.is_written(("metadata", "name"))):
         return replace(loaded, environment=Environment(overlays[-1]))
     return loaded

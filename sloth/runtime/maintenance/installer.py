@@ -1,4 +1,4 @@
-"""Supplies `sloth.phases.maintenance` with this sloth, its libraries and the operator's secrets."""
+"""Supplies `sloth.phases.maintenance` with the running sloth's code, its libraries and the operator's secrets."""
 
 from __future__ import annotations
 

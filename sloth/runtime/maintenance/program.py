@@ -1,4 +1,4 @@
-"""The files of this sloth and the pins of its libraries, alike for a checkout and for every kind of installation."""
+"""Packs sloth's own code and selects its pinned libraries. A checkout and every kind of installation give the same result."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _WITHOUT_SDK = "remove `workers` from spec.selfHeal, and give the addon `autosca
 
 
 def list_files(package: Path = _PACKAGE) -> dict[str, Path]:
-    """Map the names that the files have in a wheel to their places here."""
+    """Map each source file's name in a wheel to its path on this computer."""
     roots = {"sloth": package} | {f"sloth/{name}": package.parent / name for name in _PLUGINS if not (package / name).is_dir()}
     files = {}
     for prefix, root in roots.items():
@@ -37,7 +37,7 @@ def list_files(package: Path = _PACKAGE) -> dict[str, Path]:
 
 @cache
 def digest_code(package: Path = _PACKAGE) -> str:
-    """Hash the files, and not their archive, which depends on this computer's zlib."""
+    """Hash sloth's source files. The archive is not hashed, because its bytes depend on this computer's zlib."""
     digest = hashlib.sha256()
     for name, path in list_files(package).items():
         digest.update(b"\0".join([name.encode(), path.read_bytes(), b""]))
@@ -45,7 +45,7 @@ def digest_code(package: Path = _PACKAGE) -> str:
 
 
 def pack_code() -> bytes:
-    """Return the files as a zip archive."""
+    """Return sloth's source files as a zip archive."""
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         for name, path in list_files().items():
@@ -54,7 +54,10 @@ def pack_code() -> bytes:
 
 
 def select_pins(extras: Collection[str]) -> list[Pin]:
-    """Return the pins of all that sloth imports with these extras. Raises ConfigError for an extra without pins."""
+    """Return the pinned versions of all libraries that sloth needs with `extras`.
+
+    Raises ConfigError for an extra without pins.
+    """
     file = next(
         path for path in (_PACKAGE / "node-requirements.txt", _PACKAGE.parent / "requirements/node.txt") if path.is_file()
     )

@@ -1,4 +1,4 @@
-"""Decides which secrets of the operator's computer the nodes get for their rounds and the autoscaler.
+"""Selects the secrets on the operator's computer that the nodes need for maintenance runs and the autoscaler.
 
 Each is a JSON file with `references` (the spec's reference as JSON -> its text), `variables` or `backup_keys`.
 """
@@ -38,7 +38,7 @@ _ALWAYS = (
 
 
 def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
-    """Map file names to functions that read their content, or raise CredentialsError."""
+    """Map the name of each secret file to a function that reads the file's content or raises CredentialsError."""
     readers: dict[str, Callable[[], Content]] = {}
     for reference in list_references(loaded.raw):
         field = ".".join(map(str, reference.path[1:]))
@@ -50,7 +50,7 @@ def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
 
 
 def list_inherited_files(loaded: Loaded) -> dict[str, InheritedFile]:
-    """Map the files of an environment's own variables to the files that nodes have for the main cluster's references."""
+    """Map each secret file of an environment's own variables to the node's file for the main cluster's inherited reference."""
     found = {}
     for reference in list_references(loaded.raw):
         if inherited := loaded.environment.replaced.get(reference.target):
@@ -65,7 +65,7 @@ def _name_file(field: str, source: Mapping[str, Any]) -> str:
 
 
 def read_backup_keys(record: Record) -> Content:
-    """Return the private keys by their certificates. Raises CredentialsError if this computer lacks the current one."""
+    """Return the backups' private keys by certificate. Raises CredentialsError if this computer lacks the current key."""
     ring = keyring(record)
     if ring and not ring[0].key:
         summary = "spec.maintenance.prune needs the backups' private key, which this computer lacks"

@@ -1,4 +1,4 @@
-"""Builds, on a control-plane node, what sloth needs of an operator's computer: a store, the spec's folder and the secrets.
+"""Sets up what sloth needs to run on a control-plane node: a state store, the spec's directory and the secrets.
 
 All of it is made anew in memory, from the node's copy of the state. So it cannot diverge from that copy,
 follows a restore, and needs no room on the disk.
@@ -29,7 +29,10 @@ from sloth.state.export_file import Export
 
 
 def enter_workplace(copies: Path, secrets: Path, folder: Path) -> tuple[Options, Loaded] | None:
-    """Fill the empty `folder`, and set up this process. None if the node has no applied spec yet. Raises SlothError."""
+    """Fill the empty `folder` from the state replica, and configure this process.
+
+    Return None if the node has no applied spec yet. Raises SlothError.
+    """
     copy = _read_copy(copies / STATE_FILE)
     if copy is None or not copy.record.nodes_document:
         return None
@@ -54,7 +57,7 @@ def enter_workplace(copies: Path, secrets: Path, folder: Path) -> tuple[Options,
 
 
 def load_without_state(file: Path, secrets: Path) -> Loaded:
-    """Load a spec from JSON, and set up this process for its requests. Raises SlothError, OSError, ValueError."""
+    """Load a spec from JSON, and give this process the secrets and the proxy. Raises SlothError, OSError or ValueError."""
     _use_secrets(secrets, Record(cluster=""))
     loaded = from_document(json.loads(file.read_bytes()))
     _use_proxy(loaded)

@@ -1,4 +1,4 @@
-"""The environment that leads a program to a cluster. It holds none of the cluster's own credentials."""
+"""Builds the environment that gives an external program access to a cluster, without the cluster's own credentials."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _OVERRIDES |= {"KUBERNETES_MASTER", "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVI
 
 @contextmanager
 def grant_access(client: Client, send_write: SendWrite | None = None) -> Iterator[dict[str, str]]:
-    """Yield an environment whose kubeconfig works until the block ends. `send_write` answers the writes."""
+    """Yield an environment whose kubeconfig works until the block ends. `send_write`, if given, handles the write requests."""
     token = secrets.token_urlsafe(32)
     with tempfile.TemporaryDirectory(prefix="sloth-with-", ignore_cleanup_errors=True) as name:
         folder = Path(name)

@@ -1,4 +1,4 @@
-"""Runs a program in sloth's place: with its streams, its signals and its exit code."""
+"""Runs a program as a child process that shares sloth's streams, receives its signals and determines its exit code."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _FORWARDED = (*_FROM_KEYS, signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal
 
 
 def run_child(command: Sequence[str], environment: Mapping[str, str]) -> int:
-    """Return the exit code as a shell gives it. sloth outlives a signal: helm needs the cluster to roll back."""
+    """Run `command`, and return its exit code as a shell would.
+
+    sloth survives signals, because helm needs the cluster to roll back.
+    """
     child: subprocess.Popen[bytes] | None = None
     early: list[int] = []
 

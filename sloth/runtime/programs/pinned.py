@@ -20,7 +20,7 @@ _VERSION_TIMEOUT = 10.0  # seconds
 
 
 def find_program(name: str, client: Client) -> str:
-    """Return what to execute for this name. Raises KubernetesError."""
+    """Return the executable for `name`. A missing kubectl or helm is replaced by sloth's pinned one. Raises KubernetesError."""
     if name not in PINNED or shutil.which(name):
         return name
     if name == "kubectl":
@@ -31,7 +31,10 @@ def find_program(name: str, client: Client) -> str:
 
 
 def _read_minor(client: Client) -> str:
-    """Return `1.36`, or "" without an answer: kubectl then reports that itself, if it needs the cluster at all."""
+    """Return the cluster's minor, such as `1.36`, or "" if the API fails.
+
+    kubectl reports that failure if it needs the cluster.
+    """
     try:
         answer = client.with_timeout(_VERSION_TIMEOUT).send(Request("GET", "/version"))
     except SlothError:
@@ -41,7 +44,7 @@ def _read_minor(client: Client) -> str:
 
 
 def choose_kubectl(minor: str) -> Need:
-    """Return the nodes' kubectl of this minor, else the newest, for this machine's system."""
+    """Choose the kubectl download for this machine's system: the nodes' version of `minor`, or else the newest version."""
     from sloth import registry
 
     kubeadm = registry.distribution("kubeadm")

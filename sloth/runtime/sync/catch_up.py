@@ -1,4 +1,4 @@
-"""Replaces this computer's state with a newer copy, or explains why it cannot."""
+"""Replaces this computer's state with a newer state replica, or explains why that is not possible."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _MAX_LINES = 12
 
 
 def fetch_copies(servers: Servers, nodes: Collection[str], cluster: str) -> list[Export]:
-    """Fetch each distinct copy that these nodes have, the newest first. Raises StateError."""
+    """Fetch each distinct state replica that `nodes` have, the newest first. Raises StateError."""
     heads = {node: report.head for node, report in list(servers.reports.items()) if node in nodes}
     copies = [_fetch(servers, sorted(node for node in heads if heads[node] == head), cluster) for head in set(heads.values())]
 
@@ -60,7 +60,7 @@ def _fetch(servers: Servers, nodes: Sequence[str], cluster: str) -> Export:
 
 
 def follows(newer: Record, older: Record) -> bool:
-    """Return whether one state has grown from the other."""
+    """Return whether the state `newer` descends from the state `older`."""
     if id_of(older) not in ("", id_of(newer), *list_predecessors(newer)):
         return False
     if older.founded and not (older.history or older.imported_at):  # the first run with an id may have had the older record
@@ -69,7 +69,7 @@ def follows(newer: Record, older: Record) -> bool:
 
 
 def take_copy(options: Options, state: State, copy: Export, *, asks: bool = False) -> Record:
-    """Save a copy as the next revision. The caller holds the store's lock. Raises StateError, UsageError.
+    """Save a state replica as the next revision. The caller must hold the store's lock. Raises StateError or UsageError.
 
     What it would newly do on this computer needs `options.takes_cluster_state`, or with `asks` the user's answer.
     """
@@ -86,7 +86,7 @@ def take_copy(options: Options, state: State, copy: Export, *, asks: bool = Fals
 
 
 def _with_own_drill(record: Record, own: Record) -> Record:
-    """Keep the later drill. One does not touch the cluster, so the copy may lack it."""
+    """Keep the later of the two records' backup drills. A drill does not touch the cluster, so the replica may lack it."""
     drills = [drill for drill in map(last_drill, (record, own)) if drill]
     return with_last_drill(record, max(drills, key=lambda drill: drill.at)) if drills else record
 

@@ -1,4 +1,4 @@
-"""Tells a deliberate revert from an outdated copy, by finding out whether the files have ever contained an applied edit."""
+"""Distinguishes a deliberate revert from an outdated spec by checking whether the files ever contained an applied edit."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class WorkingCopy:
         return EditOrigin(written_at=self._find_last_write(paths), earlier=tuple(commits[:_MAX_EARLIER]))
 
     def describe_skip(self) -> EditOrigin | None:
-        """Return the commit of a run that has changed nothing, if earlier commits may contain an edit and its revert.
+        """Return the commit of a run that changed nothing, if skipped earlier commits may contain an edit and its revert.
 
         The jobs of those commits can still run, and no applied edit would show that they are outdated.
         """
@@ -69,7 +69,7 @@ class WorkingCopy:
         return EditOrigin(written_at=history.committed_at, commit=head, earlier=tuple(earlier)) if has_skipped else None
 
     def is_skipped(self, later: EditOrigin, paths: Collection[str]) -> bool:
-        """Tell whether the values of these paths come from a commit before the one that `describe_skip` has returned."""
+        """Return whether the values of `paths` come from a commit that is older than the commit in `later`."""
         history, paths = self.history, [path for path in paths if not path.startswith(LOCK)]
         if history is None or not paths or later.commit in history.commits:
             return False
@@ -77,7 +77,7 @@ class WorkingCopy:
         return is_older and self._has_applied_values(history, history.commits[0], paths)
 
     def has_seen(self, edit: SpecEdit, paths: Collection[str], *, is_own: bool) -> bool:
-        """Tell whether the files have contained the edit of these paths. `is_own`: the edit was applied from this directory."""
+        """Return whether the files ever contained `edit` at `paths`. `is_own` means it was applied from this directory."""
         origin, history = edit.origin or EditOrigin(written_at=edit.at), self.history
         if edit.origin and not origin.commit and self._find_last_write(edit.former) < origin.written_at:
             is_own = False  # older files have been copied into the directory
@@ -123,7 +123,7 @@ class WorkingCopy:
         return [*name_spec_files(self.loaded.files), *filter(is_portable_path, drop_nested(sorted(names)))]
 
     def _find_last_write(self, paths: Collection[str]) -> float:
-        """Return when those files were last written, which an unpacked archive or a copy of a backup often preserves."""
+        """Return when the files containing `paths` were last written. Unpacked archives and backups often keep that time."""
         folder = spec_folder(self.loaded)
         if folder is None:
             return time.time()

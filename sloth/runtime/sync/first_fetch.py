@@ -1,4 +1,4 @@
-"""Fetches the state from the control plane that the repository names, where the record does not lead to it."""
+"""Fetches the state from the control plane that the spec or sloth.lock names, if the local record cannot locate it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _HINT = "sloth explain state/unchecked"
 
 @contextmanager
 def follow_repository(context: GuardedRun, *, has_lock: bool) -> Iterator[None]:
-    """Fetch the state before a run that needs that, and update sloth.lock and the key file after it.
+    """Fetch the state before the run if necessary. After the run, update sloth.lock and the key file.
 
     Raises CaughtUp, SlothError.
     """
@@ -63,7 +63,7 @@ def is_blank(record: Record) -> bool:
 
 
 class _Fetch:
-    """Each public method raises CaughtUp if it has taken a copy."""
+    """Fetches the state from control-plane nodes. Each public method raises CaughtUp if it has adopted a state replica."""
 
     def __init__(self, context: GuardedRun, *, has_lock: bool) -> None:
         self._context, self._has_lock = context, has_lock
@@ -74,7 +74,7 @@ class _Fetch:
         self._hosts = {f"{pool['name']}-{host['name']}" for pool in pools for host in pool.get("hosts", ())}
 
     def fetch_first(self) -> None:
-        """Fetch for a computer without a record. Raises StateError if the command must not go on as for a new cluster."""
+        """Fetch the state for a computer without a record. Raises StateError if the cluster must not be treated as new."""
         context, lifecycle = self._context, self._context.command.lifecycle
         if not self._pin and lifecycle != "deletes":
             read_lock(lock_path(context.loaded))  # a damaged one may name the cluster
@@ -101,7 +101,10 @@ class _Fetch:
             self._refuse_new_cluster()
 
     def _refuse_new_cluster(self) -> None:
-        """Never found a pinned cluster again: a cloud refuses a namesake only within one account. Raises StateError."""
+        """Raise StateError instead of creating a cluster that sloth.lock lists.
+
+        A cloud rejects a duplicate name only within one account.
+        """
         context, exists = self._context, f"sloth.lock says that {self._name} exists"
         if all(registry.provider(pool.provider).runs_here for pool in context.loaded.spec.pools):
             return
@@ -111,12 +114,15 @@ class _Fetch:
         context.options.user.warn(f"{exists}, which stops `sloth up` from creating it again")
 
     def fetch_from_taken(self, nodes: Collection[str]) -> None:
-        """Fetch from hosts that were to found a cluster, and are nodes already."""
+        """Fetch the state from hosts that were meant for a new cluster but turn out to be nodes already."""
         if (hosts := self._hosts.intersection(nodes)) and is_blank(self._context.guard.state.record):
             self._fetch(hosts, {})
 
     def fetch_if_cut_off(self) -> None:
-        """Fetch if the repository names only servers that the record lacks, or a newer key. A failure is left to the guard."""
+        """Fetch the state if the repository names only control-plane nodes that the record lacks, or a newer SSH key.
+
+        The state guard handles a failure.
+        """
         context, record = self._context, self._context.record
         pin = self._pin if self._pin.get("id") == id_of(record) else {}
         known = describe_servers(record)
@@ -129,7 +135,7 @@ class _Fetch:
             context.options.user.warn(f"no newer state was fetched: {failure.summary}")
 
     def _fetch(self, hosts: Collection[str], pin: Pin) -> list[SlothError]:
-        """Return the failures. There are none if nodes answer, and have nothing newer."""
+        """Fetch a newer state from the nodes, and return the failures. There are none if nodes respond with nothing newer."""
         context, own = self._context, self._context.guard.state.record
         with closing(Servers(context.transport, context.adapters.stop)) as servers:
             failures = [*self._use_hosts(servers, hosts), *self._use_pin(servers, pin)]
@@ -154,7 +160,7 @@ class _Fetch:
         return [explain_divergence(own, copy.record) for copy in copies]
 
     def _use_hosts(self, servers: Servers, hosts: Collection[str]) -> Iterator[SlothError]:
-        """Add the logins of existing hosts, and yield why some have none."""
+        """Add the logins of existing hosts to `servers`. Yield an error for each host that has no usable login."""
         context, spec = self._context, self._context.loaded.spec
         for pool in (pool for pool in spec.pools if hosts and pool.hosts and pool.role == "control-plane"):
             for machine in make_machines(context, pool.provider, quiet=True).survey():
@@ -174,7 +180,7 @@ class _Fetch:
                     yield _explain_unknown_key(login)
 
     def _use_pin(self, servers: Servers, pin: Pin) -> Iterator[SlothError]:
-        """Add the logins of pinned machines, or yield why there are none."""
+        """Add the logins of the machines in sloth.lock to `servers`. Yield an error for each one that has no usable key."""
         options, record = self._context.options, self._context.record
         key = record.ssh_key if record.founded and not uses_own_key(options, record) else None
         for name, way in pin.get("controlPlane", {}).items():
@@ -201,7 +207,10 @@ class _Fetch:
 
 
 def _fits_deleted_machine(error: SlothError) -> bool:
-    """Return whether nobody, or a stranger, is at the address. A machine that refuses a login has shown the pinned key."""
+    """Return whether the address is unreachable or has another host key.
+
+    A machine that refuses a login has shown the pinned key.
+    """
     return is_silence(error) or error.code == "connect/host-key-mismatch"
 
 

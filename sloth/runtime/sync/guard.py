@@ -1,4 +1,4 @@
-"""What every run does to keep an old copy of the state from changing its cluster."""
+"""Defines the base guard with which every run prevents an outdated state from changing its cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.state.export_file import Export
 
 
 class StateGuard:
-    """Implements `ChangeGuard` for a cluster that knows nothing. Subclasses ask it. All methods raise SlothError."""
+    """A `ChangeGuard` that makes no comparison with the cluster. Subclasses query the cluster. All methods raise SlothError."""
 
     def __init__(self, store: State, record: Record) -> None:
         self.state = StampedState(store, record, self.raise_refusal)
@@ -40,14 +40,14 @@ class StateGuard:
         return True
 
     def finish(self) -> None:
-        """Give the cluster what a successful run has only saved."""
+        """Send to the cluster the changes that a successful run has saved only locally."""
 
     def close(self) -> None:
         """End the run, whatever its outcome."""
 
     @property
     def has_seen_copy(self) -> bool:
-        """Whether a control-plane node with a copy has answered."""
+        """Whether a control-plane node with a state replica has responded."""
         return False
 
     def fetch_files(self, digest: str) -> Export | None:
@@ -55,7 +55,7 @@ class StateGuard:
         return None
 
     def list_without_copy(self) -> list[str]:
-        """List the control-plane nodes that have answered, and have no copy."""
+        """List the control-plane nodes that have responded and have no state replica."""
         return []
 
     @property
@@ -74,7 +74,7 @@ class StateGuard:
             raise error
 
     def list_silent(self) -> list[str]:
-        """List the control-plane nodes that were asked in vain."""
+        """List the control-plane nodes that were queried and did not respond."""
         return []
 
     def raise_refusal(self) -> None:
@@ -83,7 +83,7 @@ class StateGuard:
 
     @contextmanager
     def _deciding(self) -> Iterator[None]:
-        """Let one thread in, and make its refusal final: phases catch the errors of single nodes, and go on."""
+        """Hold the mutex, and make any refusal permanent, because phases catch the errors of single nodes and continue."""
         with self._mutex:
             self.raise_refusal()
             try:
@@ -94,7 +94,7 @@ class StateGuard:
 
 
 class GuardedRun(OpenRun, Protocol):
-    """What this package sees of a `RunContext`."""
+    """The interface of a `RunContext` that this package uses."""
 
     @property
     def guard(self) -> StateGuard: ...

@@ -13,7 +13,7 @@ from sloth.runtime.sync.server_pins import pin_backup_key
 
 
 def describe_first_storage(options: Options, spec: ClusterSpec, record: Record) -> str:
-    """Return what `plan` announces if the backup key has not left this computer yet, and otherwise ""."""
+    """Return the notice that `plan` shows if the backup key has not left this computer yet, or else ""."""
     if not keyring(record) or lacks_private_key(record) or record.is_fetched or read_key_note(options, record):
         return ""
     text = "`up` stores the private backup key on the control plane, for root only"
@@ -65,7 +65,7 @@ def store_keys(context: GuardedRun) -> None:
 
 
 def replace_key_passphrase(options: Options, record: Record) -> None:
-    """Let only the passphrase in force open the key file, apart from SSH keys. A failure is a warning."""
+    """Rewrite the key file so that only the current passphrase and the SSH keys open it. A failure is a warning."""
     if not record.document.get("spec", {}).get("backup", {}).get("to") or not keyring(record) or lacks_private_key(record):
         return
     from sloth.backup.catalogue import place_of

@@ -1,4 +1,4 @@
-"""Keeps the id of the last changing run in a managed cluster, and refuses a record that does not know it."""
+"""Stores in a managed cluster the ID of the last run that changed it, and refuses a record that does not know that ID."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _NO_ANSWER = (ConnectError, CredentialsError, KubernetesError)
 
 
 class ManagedGuard(StateGuard):
-    """Needs no lock: once a run has written its id, no other store knows the cluster's."""
+    """The state guard of a managed cluster. It needs no lock: once a run has written its ID, no other store knows that ID."""
 
     def __init__(self, context: OpenRun, traits: RunTraits) -> None:
         super().__init__(context.adapters.state, context.record)
@@ -56,7 +56,10 @@ class ManagedGuard(StateGuard):
                 self._write_id()
 
     def before_change(self, *, may_be_unchecked: bool = False) -> bool:
-        """With `may_be_unchecked`, there may be nothing to change: the engine calls again if there is."""
+        """Compare the state, and register the run.
+
+        With `may_be_unchecked`, there may be nothing to change, and Pulumi calls again if there is.
+        """
         self.ask_cluster()
         if not self._traits.changes or (self._found is None and self._traits.needs_no_server):
             return True
@@ -98,7 +101,7 @@ class ManagedGuard(StateGuard):
         return {} if own and data.get("cluster") not in ("", own) else data  # a restore may bring another cluster's
 
     def _compare(self, *, waits: bool = False) -> None:
-        """Read the cluster's id if the API answers. Raises StateError for an unknown one."""
+        """Read the cluster's last run ID if the API responds. Raises StateError if the record does not know that ID."""
         if self.state.record.kubeconfig is None:
             return
         try:
@@ -123,7 +126,10 @@ class ManagedGuard(StateGuard):
         self._begin_run()
 
     def _compare_through_cloud(self) -> None:
-        """Open the API to the spec's networks, and compare. Without an answer, allow only a run that keeps all pools."""
+        """Open the API to the spec's networks, and compare the run IDs.
+
+        Without a response, allow only a run that keeps all pools.
+        """
         seen = self._context.service.survey().cluster
         if seen is None or not seen.server:
             return
@@ -140,7 +146,7 @@ class ManagedGuard(StateGuard):
             self._context.warn(f"{summary}; going on, because no node comes or goes")
 
     def _admit_networks(self, seen: SeenCluster) -> bool:
-        """Add the networks that `up` is about to admit, and change nothing else. Return whether there were any."""
+        """Allow API access from the networks that `up` will add, and change nothing else. Return whether there were any."""
         service, layout = self._context.service, layout_of(self._first)
         wanted = service.access() if self._context.command.reconciles else ()
         missing = [cidr for cidr in wanted if cidr not in seen.allowed]
@@ -163,7 +169,7 @@ class ManagedGuard(StateGuard):
         self._write_id()
 
     def _write_id(self) -> None:
-        """Replace the id that was compared. Raises StateError if another computer was faster."""
+        """Replace the compared run ID in the cluster with this run's ID. Raises StateError if another computer was faster."""
         if self._found is None:
             self._compare()
         if self._found is None or self._is_written:

@@ -1,4 +1,4 @@
-"""Compares a run's record with the copies on the control-plane nodes, and keeps those current."""
+"""Compares a run's record with the state replicas on the control-plane nodes, and keeps those replicas up to date."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from sloth.state.owner import WAIT_HINT
 
 @dataclass(frozen=True, kw_only=True)
 class RunTraits:
-    """What the guard must know of its command."""
+    """The properties of a command that determine how the state guard treats its run."""
 
     verb: str
     changes: bool  # it holds the store's lock
@@ -45,7 +45,10 @@ class RunTraits:
 
 
 class NodeGuard(StateGuard):
-    """The lock and the run's id come with the first change, so a run that changes nothing leaves no trace."""
+    """The state guard that uses the replicas on the nodes.
+
+    It takes the lock and writes the run's ID at the first change, so a run that changes nothing leaves no trace.
+    """
 
     def __init__(
         self,
@@ -132,7 +135,7 @@ class NodeGuard(StateGuard):
                     self._options.user.warn("no control-plane node has the newest state yet: the next `sloth up` stores it")
 
     def lend(self) -> None:
-        """Store the state on the nodes, and free both locks for the autoscaler. Nothing may be saved until `take_back`."""
+        """Store the state on the nodes, and release both locks for the autoscaler. Save nothing until the locks are back."""
         with self._deciding():
             self._offered.clear()  # the engine writes its state without a save of the record
             self._continue_run()
@@ -140,7 +143,7 @@ class NodeGuard(StateGuard):
             self.state.unlock()
 
     def take_back(self) -> str:
-        """Take both locks again and continue with the autoscaler's state, or return who has a lock."""
+        """Take both locks again, and continue with the autoscaler's state. Return who holds a lock, or "" on success."""
         with self._deciding():
             try:
                 self.state.lock(self._traits.verb)
@@ -248,7 +251,7 @@ class NodeGuard(StateGuard):
             servers.call_again(dict.fromkeys(silent, self._lock.caller.call("look")))
 
     def _judge(self, *, asks: bool = False) -> None:
-        """Raise StateError if the reports show another computer at work, or a newer state."""
+        """Raise StateError if the nodes report that another computer holds the lock, or that a newer state exists."""
         name, holder, ahead = self.state.record.cluster, self._holder, self._list_ahead()
         if self.state.has_run and (holder or ahead):
             summary = f"{holder or 'another computer'} has changed {name} meanwhile, so this run has stopped"
@@ -281,7 +284,7 @@ class NodeGuard(StateGuard):
             self._options.user.warn(f"{error.summary}, so this result may be outdated: {error.hint}")
 
     def _catch_up(self, *, asks: bool = False) -> None:
-        """Take the newest copy, and raise CaughtUp; or raise another StateError."""
+        """Adopt the newest state replica and raise CaughtUp. Raises another StateError if that is not possible."""
         own, ahead = self.state.record, self._list_ahead()
         copies = fetch_copies(self._servers, ahead, own.cluster)
         newest = next((copy for copy in copies if follows(copy.record, own)), None)
@@ -296,7 +299,7 @@ class NodeGuard(StateGuard):
         raise CaughtUp("state/caught-up", summary, hint="run the same command again")
 
     def _merge(self) -> None:
-        """Go on with the copy that was changed last in the cluster, and make all others its ancestors."""
+        """Continue with the most recently changed state replica, and mark all other states as its ancestors."""
         own = self.state.record
         nodes = [node for node, report in self._reports.items() if report.head.run]
         copies = fetch_copies(self._servers, nodes, own.cluster)
@@ -316,7 +319,7 @@ class NodeGuard(StateGuard):
         raise CaughtUp("state/caught-up", summary, hint="run the same command again")
 
     def _begin_run(self, *, insists: bool) -> bool:
-        """Take the lock and leave the run's id. Return False if no control-plane node answers."""
+        """Take the lock and write the run's ID. Return False if no control-plane node responds."""
         if not self._reports and (insists or not self._has_asked):
             self._ask_all()
         self._judge()
@@ -340,7 +343,7 @@ class NodeGuard(StateGuard):
         self._offered = dict.fromkeys(self._offered, self.state.record.revision)
 
     def _continue_run(self) -> None:
-        """Give nodes the state before the change that follows from it, so that another computer could finish this run."""
+        """Store the state on the nodes before the change that depends on it, so that another computer could finish the run."""
         if self._lock.is_overdue:
             self._renew_lock()
         if self._is_published:

@@ -11,7 +11,7 @@ RENEWAL = 15.0  # seconds
 
 
 class NodeLock:
-    """Each method leaves its outcome in the reports of `servers`."""
+    """The lock that excludes other computers. Each method stores its outcome in the reports of `servers`."""
 
     def __init__(self, servers: Servers, caller: Caller) -> None:
         self.caller = caller
@@ -27,7 +27,7 @@ class NodeLock:
         return abs(time.time() - self._renewed) > 2 * RENEWAL
 
     def take(self, nodes: list[str]) -> None:
-        """Lock one node after the other, so that one of two computers gets them all."""
+        """Lock the nodes one by one in a fixed order, so that one of two competing computers gets all the locks."""
         self.is_wanted, self._renewed = True, time.time()
         for node in sorted(nodes):
             step = self.caller.call("lock") if self._leased_through else self.caller.call("lock", "take_lease")
@@ -46,7 +46,7 @@ class NodeLock:
         self._leased_through, self._renewed = through if report and report.has_lease else "", began
 
     def free(self, nodes: list[str]) -> None:
-        """Free the lock where that is possible; elsewhere it expires."""
+        """Release the lock on the nodes that respond. On the other nodes, the lock expires."""
         through, call = self._choose_way(nodes), self.caller.call
         self._servers.call({node: call("free_lease", "unlock") if node == through else call("unlock") for node in nodes})
 
@@ -65,7 +65,7 @@ class NodeLock:
         self.is_lent = False
 
     def _choose_way(self, nodes: list[str]) -> str:
-        """Return the node that asks the API: the last one that could, else each in turn."""
+        """Return the node through which to access the Lease: the last node that succeeded, or else each node in turn."""
         if self._leased_through in nodes or not nodes:
             return self._leased_through
         self._turn += 1

@@ -51,13 +51,13 @@ def select_below(*paths: str) -> Scope:
 
 
 def select_addons(names: Collection[str]) -> Scope:
-    """Return the scope of these addons; without names, of all."""
+    """Return the scope that covers the addons in `names`, or all addons if `names` is empty."""
     keys = [f"addons[{name}]" for name in names] or ["addons["]
     return select_below(*(f"{source}{key}" for key in keys for source in ("spec.", f"{LOCK}{IN_FILE}")))
 
 
 def with_edits(context: OpenRun, record: Record, scope: Scope, document: Document | None = None) -> Record:
-    """Return the run's next record with what it has applied of `document`, or of that record's spec. Raises SlothError."""
+    """Return `record` with the edits that the run applied from `document`, or else from the record's spec. Raises SlothError."""
     previous, key, loaded = context.record, record.mesh_seed, context.loaded
     if key is None or not previous.document:
         return record
@@ -92,7 +92,7 @@ def find_undone(
     *,
     reverts: bool = False,
 ) -> list[SpecEdit]:
-    """List the edits that the files take back without ever having contained them, each with only those paths.
+    """List the applied edits that the files would undo without ever having contained them, each with only its undone paths.
 
     With `reverts`, the edits that were taken back on purpose count too. Raises SlothError.
     """
@@ -161,7 +161,10 @@ def describe_edit(edit: SpecEdit) -> str:
 
 
 def advise_saved_plan(options: Options) -> str:
-    """Say how to override the check. Without the options, the commands would apply the files to the main cluster."""
+    """Explain how to override the check with a saved plan.
+
+    The commands include the options, or they would target the main cluster.
+    """
     save, apply = (with_options(command, options) for command in ("sloth plan --out FILE", "sloth up FILE"))
     return f"To apply these files on purpose, run `{save}` and `{apply}`."
 
@@ -183,7 +186,7 @@ def refuse_outdated(context: OpenRun, scope: Scope = is_any, document: Document 
 
 
 def warn_of_outdated(context: OpenRun, scope: Scope = is_any, document: Document | None = None) -> None:
-    """Say in a plan what `refuse_outdated` refuses. Raises SlothError."""
+    """Warn in a plan about the outdated files and replaced secrets that would stop `sloth up`. Raises SlothError."""
     for line in describe_undone(find_undone(context.options, context.loaded, context.record, scope, document)):
         context.warn(f"pull first, or apply a saved plan: {line}")
     for name in list_replaced(context, scope):
@@ -193,7 +196,7 @@ def warn_of_outdated(context: OpenRun, scope: Scope = is_any, document: Document
 def _digest_both(
     loaded: Loaded, record: Record, key: Secret, scope: Scope, document: Document
 ) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the applied values, and those after a run with this scope."""
+    """Return the digests of the applied values, and the digests that a run with `scope` would leave."""
     applied = digest_document(record.document, key) | dict(record.applied_values)
     before = {path: value for path, value in applied.items() if value}
     written = digest_document(document, key)

@@ -1,4 +1,4 @@
-"""Remembers that this computer came in with its user's SSH key, so that the removal of that key shuts it out."""
+"""Remembers that this computer gained access with its user's SSH key, so that removing that key revokes the access."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def uses_own_key(options: Options, record: Record) -> bool:
 
 
 def remember_own_key(options: Options, record: Record) -> None:
-    """Leave the mark outside the record, which others may share. Raises StateError."""
+    """Create the marker file. It is kept outside the record, which other computers may share. Raises StateError."""
     mark = _locate_mark(options, record)
     with explain_write_errors(mark):
         private(mark.parent)

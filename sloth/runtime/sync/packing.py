@@ -1,4 +1,4 @@
-"""The format of the copy: a plain export without its private parts, compressed, on one line of Base64."""
+"""Defines the state replica's format: an unencrypted export without local-only data, compressed, as one line of Base64."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def pack(export: Export) -> bytes:
 
 
 def unpack(line: str | bytes, source: str) -> Export:
-    """Read what `pack` has written. `source` names the node or the backup. Raises StateError."""
+    """Parse a packed state replica. `source` names the node or the backup that it came from. Raises StateError."""
     try:
         return parse_export(gzip.decompress(base64.b64decode(line)))
     except NewerRecord as error:

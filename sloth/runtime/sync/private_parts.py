@@ -1,4 +1,4 @@
-"""What a computer keeps to itself when it gives its state to the nodes.
+"""Separates the data that stays on this computer from the state that is replicated to the nodes.
 
 The spec needs no cleaning: its fields for logins take only references, and `collect_files` leaves their files out.
 """
@@ -26,7 +26,7 @@ _IN_PLAIN_EXPORT = b'"$secret":'
 
 
 def remove_private_parts(export: Export) -> Export:
-    """Return what nodes may have. All computers with the same state get the same result."""
+    """Return the export without the data that nodes must not get. All computers with the same state get the same result."""
     record = with_key_fingerprints(export.record)
     if any(lease.role == "control-plane" and BACKUP_KEY in record.node(lease.name).missed for lease in record.leases):
         # Backups contain the replica, and this node still encrypts them for the replaced key.
@@ -42,7 +42,7 @@ def remove_private_parts(export: Export) -> Export:
 
 
 def add_private_parts(copy: Record, own: Record) -> Record:
-    """Complete a record from a node or a backup with what only this computer has."""
+    """Complete a record from a node or a backup with the data that only this computer's record `own` has."""
     copy = replace(copy, spec_edits=mark_foreign(copy.spec_edits, own.spec_edits), is_fetched=own.is_fetched or not own.founded)
     if own.host_values:
         logins = {key: own.host_values[key] for key in _list_login_values(copy) & own.host_values.keys()}
@@ -52,7 +52,7 @@ def add_private_parts(copy: Record, own: Record) -> Record:
 
 
 def _list_login_values(record: Record) -> set[str]:
-    """List the keys of `host_values` under which a host's set-up would have one of the operator's own logins."""
+    """List the keys of `host_values` under which a host's setup would store one of the operator's own credentials."""
     names = {*select(record.document, "spec.pools.*.provider", "spec.network.dns.provider")} & {*registry.names("providers")}
     clouds = [cloud for cloud in map(registry.provider, names) if isinstance(cloud, Cloud)]
     variables = {name for cloud in clouds for each in cloud.credentials if each.secret for name in each.names}

@@ -31,7 +31,7 @@ _MAX_DIGESTS = 50  # of one secret
 
 
 def with_secrets(context: OpenRun, record: Record, scope: Callable[[str], bool]) -> Record:
-    """Return the record with the secrets that a successful run has applied. The value of a failed run replaces nothing."""
+    """Return the record with digests of the secrets that a successful run applied. A failed run's values replace nothing."""
     if record.mesh_seed is None or record.schema == FIRST_SCHEMA:
         return record
     found = dict(record.secret_histories)
@@ -66,7 +66,7 @@ def refuse_replaced(context: OpenRun, scope: Callable[[str], bool]) -> None:
 
 
 def refuse_older_revision(context: OpenRun, addon: str, when: str) -> None:
-    """Raise CredentialsError if a secret of the addon has been replaced since its revision of that time."""
+    """Raise CredentialsError if a secret of the addon has been replaced since the revision from the time `when`."""
     seconds = datetime.fromisoformat(when).timestamp() if when else 0
     names = [
         name
@@ -96,7 +96,10 @@ def _name_flags(names: list[str]) -> str:
 
 
 def _digest_secrets(context: OpenRun, key: Secret, scope: Callable[[str], bool]) -> Iterator[tuple[str, str]]:
-    """Yield the name and digest of each secret in the scope. Reporting a secret that cannot be read is left to its user."""
+    """Yield the name and digest of each secret in `scope`.
+
+    An unreadable secret is skipped: the code that uses it reports that.
+    """
     spec, read = context.loaded.spec, context.fetcher.read_secret
     readers: dict[str, Callable[[], str]] = {name: partial(_reveal, each) for name, each in _list_node_secrets(spec)}
     readers |= {name: partial(read, each) for name, each in _list_node_logins(spec).items() if each and isinstance(each, Mapping)}
@@ -118,7 +121,7 @@ def _reveal(reference: Reference) -> str:
 
 
 def _list_node_logins(spec: ClusterSpec) -> dict[str, Any]:
-    """List the keys of buckets and clouds that the nodes get. The others may differ between operators."""
+    """List the bucket and cloud credentials that the nodes get. Other credentials may differ between operators."""
     backup = spec.backup
     found: dict[str, Any] = {}
     if backup.schedule:

@@ -24,7 +24,7 @@ from sloth.runtime.open_run import OpenRun
 
 
 class ServerFinder:
-    """Asks the providers."""
+    """Finds the control-plane nodes by querying their providers."""
 
     def __init__(self, context: OpenRun) -> None:
         self._context = context
@@ -49,7 +49,7 @@ class ServerFinder:
         return found
 
     def explain_absence(self, members: Sequence[str]) -> SlothError:
-        """Return the error for a control plane of which no machine runs as a node."""
+        """Return the error for a cluster in which no machine is running as a control-plane node."""
         cluster = self._context.record.cluster
         for name in members:
             if name in self._machines and not self._machines[name].running:

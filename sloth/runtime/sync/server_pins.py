@@ -1,4 +1,4 @@
-"""Pins in sloth.lock how a computer without the newest record finds and verifies the control plane and the backups."""
+"""Stores in sloth.lock what a computer without the newest record needs to find and verify the control plane and backups."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def read_pin(context: GuardedRun) -> Pin:
 
 
 def write_pin(context: GuardedRun) -> None:
-    """Pin the recorded control plane. A local cluster, or one on existing hosts, is pinned only for a team."""
+    """Pin the recorded control plane in sloth.lock.
+
+    A local cluster, or a cluster on existing hosts, is pinned only for a team.
+    """
     record = context.record
     if context.is_managed or not record.founded or own_node():
         return
@@ -62,19 +65,22 @@ def pin_backup_key(context: GuardedRun) -> None:
 
 
 def update_pin(context: GuardedRun) -> None:
-    """Follow a run that applies no spec, such as a rotation or a repair. A namesake's pin stays."""
+    """Update the pin after a run that applies no spec, such as a rotation or repair.
+
+    The pin of another cluster with the same name stays.
+    """
     if read_pin(context).get("id") == id_of(context.record):
         write_pin(context)
 
 
 def remove_pin(context: GuardedRun, *, force: bool) -> None:
-    """Remove the pin of a deleted cluster. Without its record, that needs `force`, as its machines do."""
+    """Remove the pin of a deleted cluster. Without the cluster's record this needs `force`, as deleting its machines does."""
     if read_pin(context).get("id") == id_of(context.record) or (force and not context.record.founded):
         _write(context, {})
 
 
 def describe_servers(record: Record) -> dict[str, dict[str, Any]]:
-    """Describe the ways to the control plane's members on machines that sloth has created."""
+    """Return the SSH connection details of the joined control-plane nodes whose machines sloth has created."""
     nodes = {lease.name: record.node(lease.name) for lease in record.leases if lease.role == "control-plane"}
     return {name: _describe(parse_machine(node.machine), record) for name, node in nodes.items() if node.joined and node.machine}
 

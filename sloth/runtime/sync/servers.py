@@ -1,4 +1,4 @@
-"""The connections over which a run reaches the copies on its control-plane nodes."""
+"""Manages the connections through which a run reaches the state replicas on its control-plane nodes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _SLOWEST_LINE = 32_000  # bytes per second
 
 
 class Servers:
-    """Has sessions of its own, because the phases' sessions are busy in other threads. One `call` at a time."""
+    """The sessions to the control-plane nodes. They are separate from the phases' sessions, which are busy in other threads.
+
+    Only one `call` may run at a time.
+    """
 
     def __init__(self, transport: Transport, stop: Stop) -> None:
         self._transport = transport
@@ -35,7 +38,7 @@ class Servers:
         self.failures: dict[str, SlothError | None] = {}  # None: the host answers, and is no node
 
     def use(self, login: Login) -> None:
-        """Use this login for the next connection: keys and addresses change during a run."""
+        """Use `login` for the node's next connection, because keys and addresses change during a run."""
         self.logins[login.node] = replace(login, patience=_CONNECT, waits_once=True)
         if session := self._sessions.get(login.node):
             session.login = self.logins[login.node]
@@ -51,7 +54,7 @@ class Servers:
             self.drop(node, StateError("state/unchecked", summary, detail=quote_output(result.err), where=node, hint=hint))
 
     def drop(self, node: str, reason: SlothError | None = None) -> None:
-        """Leave a node alone until the run hears from it again."""
+        """Close the node's session and discard its report. The node is ignored until it responds to the run again."""
         self.reports.pop(node, None)
         self.failures[node] = reason
         if session := self._sessions.pop(node, None):
@@ -59,13 +62,13 @@ class Servers:
             session.close()
 
     def call(self, steps: Mapping[str, Feed], *, waits: bool = False) -> None:
-        """Update the reports of these nodes. `waits`: without a limit of its own, since a login may ask for a password."""
+        """Run `steps` on their nodes and update the reports. `waits` removes the timeout, as a login may ask for a password."""
         patience = None if waits else _ANSWER + sum(len(step.data) for step in steps.values()) / _SLOWEST_LINE
         for node, result in self._run(steps, _HASTE if self._stop.insisted else patience).items():
             self.note_answer(node, result)
 
     def call_again(self, steps: Mapping[str, Feed]) -> None:
-        """Call silent nodes after the way to them was opened, although the run has waited for them before."""
+        """Call unreachable nodes again after access to them was opened, although the run has already waited for them."""
         for node in steps:
             self.logins[node] = replace(self.logins[node], waits_once=False)
         self.call(steps, waits=True)
@@ -77,7 +80,7 @@ class Servers:
         return [node for node in self._slow if node not in self.reports]
 
     def read(self, node: str, name: str) -> str:
-        """Return the packed content of a file of the copy; "" if the node does not send it."""
+        """Return the packed content of one file of the node's state replica, or "" if the node does not send it."""
         result = self._run({node: read_packed(name)}, None).get(node)
         return result.out if result and result.ok else ""
 

@@ -34,7 +34,7 @@ def digest_document(document: Mapping[str, Any], key: Secret) -> dict[str, str]:
 
 
 def digest_files(loaded: Loaded, files: Mapping[str, bytes], key: Secret) -> dict[str, str]:
-    """List the spec's files, and digest the pins and those of the collected `files` that belong to an addon or to the nodes."""
+    """Return by path the positions of the spec's files, and digests of the pins and of the `files` that addons or nodes use."""
     values = {f"{LOCK}{IN_FILE}{name}": digest_value(key, pin) for name, pin in _list_pins(loaded).items()}
     # The value is the position, because the state sorts its keys.
     values |= {f"{SPEC_FILE}{name}": f"{number:03}" for number, name in enumerate(name_spec_files(loaded.files))}
@@ -59,7 +59,7 @@ def digest_files(loaded: Loaded, files: Mapping[str, bytes], key: Secret) -> dic
 
 
 def drop_nested(paths: Sequence[str]) -> list[str]:
-    """Leave out the parts of what comes or goes as a whole."""
+    """Remove each path whose parent path is also in `paths`, because the parent is added or removed as a whole."""
     known = set(paths)
     return [path for path in paths if not any(path[: step.start()] in known for step in re.finditer(r"[.\[:]", path))]
 
@@ -81,6 +81,6 @@ def _is_within(name: str, source: str) -> bool:
 
 
 def digest_value(key: Secret, value: object) -> str:
-    """Digest with a key: `state show` prints the result, and a value may be a short password."""
+    """Return a keyed digest of `value`. The key matters: `state show` prints the result, and a value may be a short password."""
     text = json.dumps(["spec value", value], sort_keys=True, default=str)
     return hmac.digest(key.reveal().encode(), text.encode(), "sha256").hex()[:12]

@@ -55,7 +55,10 @@ FIELDS = {
 
 @dataclass(frozen=True, order=True)
 class Effect:
-    """One thing that happens on this computer. The field counts: in another one, a known secret would go elsewhere."""
+    """An action that a spec causes on this computer.
+
+    The field is part of it, because another field would send a known secret elsewhere.
+    """
 
     field: str
     action: str
@@ -89,7 +92,7 @@ def _keeps_autoscaler_off_nodes(entry: Any) -> bool:
 
 
 def find_references(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yield all that has the form of a reference, with its field. Its place is no guide: a recorded spec is not validated."""
+    """Yield every value shaped like a reference, with its field. Any field counts, because a recorded spec is not validated."""
     field = ".".join(path)
     if field in _USERS_KEYS:
         return

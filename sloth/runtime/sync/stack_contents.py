@@ -1,4 +1,4 @@
-"""Looks into the engine's state. Its format is `CheckpointV3` of pulumi/pulumi, sdk/go/common/apitype/core.go."""
+"""Inspects Pulumi's state. Its format is `CheckpointV3` of pulumi/pulumi, sdk/go/common/apitype/core.go."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _PLACE = re.compile(r"(endpoints?|url|host|proxy|files?|path|profile|bundle|cert
 
 
 def remove_credentials(data: bytes) -> bytes:
-    """Remove credentials from the settings of plugins. They come from the environment, but a plugin may note them."""
+    """Remove credentials from the plugins' settings. Credentials come from the environment, but a plugin may store them."""
     stack = _parse(data)
     settings = [part for each in _walk(stack) if _name_plugin(each) for part in select(each, "inputs", "outputs")]
     removed = [part.pop(name) for part in settings for name in list(part) if _CREDENTIAL.search(name)]
@@ -36,7 +36,7 @@ def remove_credentials(data: bytes) -> bytes:
 
 
 def list_stack_problems(data: bytes) -> Iterator[str]:
-    """Name what sloth never lets the engine write."""
+    """Yield a description of each feature in a stack's state that sloth never lets Pulumi write."""
     for part in _walk(_parse(data)):
         if any(kind != "passphrase" for kind in select(part, "secrets_providers.type")):
             yield "a key service"
@@ -89,7 +89,7 @@ def _name_package(part: Mapping[str, Any]) -> str:
 
 
 def _parse(data: bytes) -> Any:
-    """Return None for what cannot be read, as with zstd."""
+    """Parse a stack's state. Return None if the data cannot be read, for example if it is compressed with zstd."""
     try:
         return json.loads(gzip.decompress(data) if data.startswith(_GZIP) else data, object_pairs_hook=_check_keys)
     except (ValueError, OSError, EOFError, zlib.error):
@@ -97,7 +97,7 @@ def _parse(data: bytes) -> Any:
 
 
 def _check_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    """Raise ValueError for a resource that the engine would read differently: Go takes `URN` for `urn`, and merges twins."""
+    """Raise ValueError for keys that Pulumi would read differently: Go treats `URN` as `urn`, and merges duplicate keys."""
     names = [name for name, _ in pairs]
     folded = [name.casefold() for name in names]
     is_misspelled = any(low != name and low in _CHECKED for name, low in zip(names, folded, strict=True))

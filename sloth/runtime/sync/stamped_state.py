@@ -17,14 +17,14 @@ from sloth.model.run_history import RunHistory
 
 
 def derive_first_id(record: Record) -> str:
-    """Return the id that stands for all runs of earlier releases. Copies with the same nodes and keys share it."""
+    """Return the ID that stands for all runs of earlier sloth releases. Records with the same nodes and keys share that ID."""
     nodes = sorted((name, node.host_keys, node.mesh_public_key) for name, node in record.nodes.items())
     keys = [secret.reveal() for secret in (record.encryption, record.kubeconfig) if secret]
     return hashlib.sha256(repr((nodes, keys, record.ssh_public_key, record.kubernetes_version)).encode()).hexdigest()[:12]
 
 
 class StampedState:
-    """Implements `State`. The id comes in the middle of a phase, which goes on with the record that it has."""
+    """A `State` that adds the run's ID to every save. The ID is assigned in mid-phase, and the phase keeps its older record."""
 
     def __init__(self, store: State, record: Record, before_save: Callable[[], None]) -> None:
         self.store = store
@@ -37,7 +37,7 @@ class StampedState:
         self._saving = threading.Lock()
 
     def with_new_run(self, verb: str) -> Record:
-        """Return the record with a new id, for `save_run`."""
+        """Return the record with a new run ID in its history, to pass to `save_run`."""
         run, command = secrets.token_hex(6), name_command(verb)
         # The second id is for this very record, if the run is killed before it has saved the history.
         history = self.record.history or RunHistory(ids=(derive_first_id(self._loaded), derive_first_id(self.record)))
@@ -55,7 +55,7 @@ class StampedState:
             return self.adopt(self.store.save(replace(record, history=history, revision=revision)))
 
     def adopt(self, saved: Record) -> Record:
-        """Go on from a record that was saved in `store` itself, with its own history."""
+        """Continue from a record that was saved directly in `store`, and keep that record's history."""
         self.record, self._base = saved, saved.revision
         return saved
 

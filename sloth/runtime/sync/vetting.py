@@ -41,7 +41,10 @@ _KUBECONFIG_FIELDS = {
 
 
 def require_consent(options: Options, copy: Export, own: Record, *, asks: bool) -> None:
-    """Go on if the copy does nothing new on this computer, or if the user accepts it. Raises StateError, UsageError."""
+    """Return only if the replica does nothing new on this computer, or if the user accepts that.
+
+    Raises StateError or UsageError.
+    """
     effects = list_new_effects(options, copy, own)
     if not effects:
         return
@@ -61,7 +64,7 @@ def require_consent(options: Options, copy: Export, own: Record, *, asks: bool) 
 
 
 def list_new_effects(options: Options, copy: Export, own: Record) -> list[str]:
-    """List what the copy would do on this computer beyond its own record and spec file, one line each.
+    """Describe, one per line, what the state replica would do on this computer beyond what the local record and spec do.
 
     Raises StateError for a copy that sloth cannot have written. Resolves no reference.
     """
@@ -115,7 +118,10 @@ def _list_logins(record: Record) -> list[Mapping[str, Any]]:
 
 
 def _list_used_keys(login: Mapping[str, Any]) -> list[str]:
-    """List the noted key files that this computer would read. Most are in a colleague's home, and do not exist here."""
+    """List the recorded key files that this computer would read.
+
+    Most are in a colleague's home directory and do not exist here.
+    """
     noted = select(login, "notes.keyFiles.*", "notes.jumps.*.keyFiles.*")
     files = [file for file in noted if os.access(file, os.R_OK) and file not in find_files(DEFAULT_KEYS)]
     if files:

@@ -1,4 +1,4 @@
-"""A transport that announces each changing batch, and asks control-plane nodes for their copy on the way."""
+"""A transport that notifies the state guard before each changing batch, and also queries control-plane nodes' state replicas."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from sloth.runtime.sync.servers import Servers
 
 @dataclass(frozen=True, kw_only=True)
 class WatchedTransport:
-    """The question travels in a batch of the phases, so it costs no round trip."""
+    """Wraps a transport for the state guard. The replica query joins a batch of the phases, so it costs no extra round trip."""
 
     real: Transport
     servers: Servers

@@ -30,7 +30,7 @@ from sloth.state.owner import EXPIRY, place, this_process
 
 
 def make_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool, silent: Collection[str]) -> StateGuard:
-    """Make the guard, and put it between the run and its adapters."""
+    """Create the state guard, and insert it between the run and its adapters."""
     adapters = context.adapters
     traits = RunTraits(
         verb=adapters.verb,
@@ -62,7 +62,7 @@ def make_fetcher(context: OpenRun, seal: RecordSeal) -> ExternalAddons:
 
 @contextmanager
 def guarded_by(guard: StateGuard, *, needs_newest: bool) -> Iterator[None]:
-    """End the guard with the run. Its refusal takes the place of other errors, which an old state may have caused."""
+    """Close the guard when the run ends. The guard's refusal replaces other errors, because an outdated state may cause them."""
     with closing(guard):
         try:
             yield
@@ -77,13 +77,16 @@ def guarded_by(guard: StateGuard, *, needs_newest: bool) -> Iterator[None]:
 
 
 def is_idle_up(context: OpenRun) -> bool:
-    """Return whether the record expects nothing to do. Such an `up` learns of a newer state with its inspection."""
+    """Return whether this is an `up` for which the record expects no work.
+
+    Such a run detects a newer state during its inspection.
+    """
     record = context.record
     return context.command.inspects_first and record.goal is None and record.document == dict(context.loaded.raw)
 
 
 def name_computer(options: Options) -> str:
-    """Return an id that only runs share which the store's own lock keeps apart."""
+    """Return an ID for this computer and state store. Runs share the ID only if the store's own lock keeps them apart."""
     parts = (socket.gethostname(), place(), options.state or data_root(options).resolve())
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:12]
 

@@ -1,4 +1,4 @@
-"""Feed `logs`: frames of `lines`, each `[source, time, text]`."""
+"""The feed `logs`, which streams container logs. Each frame has `lines`, and each line is `[source, time, text]`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The feed `rows`: the cells of a table, then the cells that change."""
+"""The feed `rows`, which sends the cells of a table and then the cells that change."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The feed `run`."""
+"""The feed `run`, which streams the progress of one run."""
 
 from __future__ import annotations
 

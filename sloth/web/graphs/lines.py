@@ -1,4 +1,4 @@
-"""Builds lines from the values of nodes. A missing value never counts as zero."""
+"""Builds chart lines from the values of nodes. A missing value never counts as zero."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def sum_known(table: Table) -> Values:
 
 
 def draw_sum(table: Table, name: str = "Used") -> list[Line]:
-    """Return the sum where all nodes have a value, and as a line of its own where only some have."""
+    """Return a line with the sum where all nodes have a value, and a second line where only some nodes have a value."""
     sums = list(zip(sum_known(table), (None not in row for row in zip(*table.values(), strict=True)), strict=True))
     whole = Line(name=name, values=[value if is_whole else None for value, is_whole in sums])
     rest = [value if value and not is_whole else None for value, is_whole in sums]  # zero would look like an idle workload
@@ -42,7 +42,7 @@ def draw_with_capacity(title: str, unit: Unit, used: Table, totals: Table) -> Ch
 
 
 def draw_nodes(tables: Mapping[str, tuple[Table, Table]], busiest: int) -> list[Chart]:
-    """Draw the used and total amounts of each resource: as their sum, or as the shares of the `busiest` nodes."""
+    """Draw the used and total amount of each resource, either summed over all nodes or in percent for the `busiest` nodes."""
     if not busiest:
         return [draw_with_capacity(*RESOURCES[resource], *pair) for resource, pair in tables.items()]
     shares = {key: {node: _divide(used[node], totals[node]) for node in used} for key, (used, totals) in tables.items()}
@@ -60,7 +60,7 @@ def _divide(used: Values, totals: Values) -> Values:
 
 
 def find_stretches(times: Sequence[float], missing: Iterable[bool]) -> Iterator[tuple[float, float]]:
-    """Yield the first and last time of each stretch that is missing."""
+    """Yield the first and last time of each period in which values are missing."""
     for is_missing, group in groupby(zip(times, missing, strict=True), key=lambda pair: pair[1]):
         stretch = [at for at, _ in group]
         if is_missing:
@@ -68,7 +68,7 @@ def find_stretches(times: Sequence[float], missing: Iterable[bool]) -> Iterator[
 
 
 def find_gaps(times: Sequence[float], table: Table, unread: Mapping[str, str], *, named: bool = True) -> list[Gap]:
-    """Say when which nodes have no value. Unless `named`, nodes are only counted."""
+    """Return the periods in which nodes have no values. With `named` the text names the nodes, and otherwise counts them."""
     found: dict[tuple[float, float, str], list[str]] = defaultdict(list)
     for node, values in table.items():
         for start, end in find_stretches(times, (value is None for value in values)):
@@ -81,14 +81,14 @@ def find_gaps(times: Sequence[float], table: Table, unread: Mapping[str, str], *
 
 
 def drop_gaps_before(graphs: Graphs, created: float) -> None:
-    """Leave the time before the subject existed unshaded: no sample is missing there."""
+    """Remove the gaps from before the graphed object was created, because no sample is missing there."""
     drawn = (at for line in graphs.charts[0].lines for at, x in zip(graphs.times, line.values, strict=True) if x is not None)
     first = min([created + _FIRST_VALUE, *drawn])
     graphs.gaps = [Gap(start=max(gap.start, first), end=gap.end, text=gap.text) for gap in graphs.gaps if gap.end >= first]
 
 
 def add_levels(graphs: Graphs, requests: Mapping[str, float], limits: Mapping[str, float]) -> None:
-    """Add the present requests and limits, by resource, as level lines."""
+    """Add the current requests and limits of each resource to the charts as horizontal lines."""
     resources = {title: resource for resource, (title, _) in RESOURCES.items()}
     for chart in graphs.charts:
         resource = resources.get(chart.title, "")
@@ -99,7 +99,7 @@ def add_levels(graphs: Graphs, requests: Mapping[str, float], limits: Mapping[st
 
 
 def sum_levels(pods: Iterable[Object]) -> tuple[dict[str, float], dict[str, float]]:
-    """Add up the requests and limits of the pods that hold room on a node. One container without a limit lifts the limit."""
+    """Sum the requests and limits of the scheduled, unfinished pods. If one container has no limit, the sum has no limit."""
     specs = [pod["spec"] for pod in pods if pod["spec"].get("nodeName") and part(pod, "status").get("phase") not in ENDED]
     limited = [name for name in RESOURCES if all(is_limited(spec, name) for spec in specs)]
     return (

@@ -1,4 +1,4 @@
-"""Draws the samples that the server takes while somebody looks."""
+"""Draws live graphs from the samples that the server takes while somebody views the page."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _SOURCES = {
 
 
 def draw_live(history: History, nodes: Collection[str], busiest: int = 0) -> Graphs:
-    """Draw these nodes. The empty name stands for a sum of pods."""
+    """Draw the live samples of `nodes`. The empty node name stands for a sum of pods."""
     rows: dict[float, Sample | None] = {}
     for sample in history.samples:
         if rows and sample.at - next(reversed(rows)) > _BREAK:
@@ -48,7 +48,7 @@ def draw_live(history: History, nodes: Collection[str], busiest: int = 0) -> Gra
 
 
 async def draw_live_pods(sources: Sources, client: AsyncClient, key: Key, pods: Sequence[Object]) -> Graphs:
-    """Take a sample of these pods from metrics-server, as the caller, and draw all so far. Raises SlothError."""
+    """Sample the pods' usage from metrics-server as the caller, and draw all samples so far. Raises SlothError."""
     cached = sources.caches.answers[*sources.key, "pod usage", key.namespace]
     usage: PodUsage = (await cached.get(lambda: read_pod_usage(client, [key.namespace]), age=STEP, patience=None)).unwrap()
     if usage.missing:

@@ -1,4 +1,4 @@
-"""Rollouts and restarts, as marks on a graph."""
+"""Marks rollouts, deploys and restarts on a graph."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _MOST_TEXTS = 3  # of one mark
 
 
 async def mark_rollouts(sources: Sources, namespace: str, workload: Key | None = None) -> list[Mark]:
-    """Return the rollouts of the time line, which is read as the caller."""
+    """Return marks for the rollouts in the timeline, which is read with the caller's permissions."""
 
     async def load() -> list[Change]:
         async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
@@ -37,13 +37,16 @@ async def mark_rollouts(sources: Sources, namespace: str, workload: Key | None =
 
 
 async def mark_deploys(client: AsyncClient, site: Key) -> list[Mark]:
-    """Return the deploys in an application's journal. Unlike the rollouts, they include rollbacks. Raises SlothError."""
+    """Return marks for the deploys in an application's operation log. Unlike rollouts, deploys include rollbacks.
+
+    Raises SlothError.
+    """
     deploys = [change for change in await read_deploys(client, site.namespace) if change.about == refer(site)]
     return [Mark(at=change.at.timestamp(), kind="rollout", text=f"{change.subject}: {change.summary}") for change in deploys]
 
 
 def mark_restarts(recorded: Sequence[Restart], pods: Iterable[Object] = ()) -> Iterator[Mark]:
-    """Yield those that nodes have recorded, and the last one of each container if no node has recorded it yet."""
+    """Yield marks for the restarts that nodes recorded, and for each container's last restart if that is not yet recorded."""
     for restart in recorded:
         times = f" {restart.times} times" if restart.times > 1 else ""
         yield Mark(at=restart.at, kind="restart", text=f"{restart.namespace}/{restart.pod} restarted{times}")
@@ -61,7 +64,7 @@ def mark_restarts(recorded: Sequence[Restart], pods: Iterable[Object] = ()) -> I
 
 
 def add_marks(graphs: Graphs, marks: Iterable[Mark]) -> None:
-    """Add the marks since the graph's start. Those of one kind between two samples become one, which bounds their number."""
+    """Add the marks since the graph's start. Marks of the same kind between two samples are merged, to limit their number."""
     groups: dict[tuple[int, str], list[Mark]] = defaultdict(list)
     for mark in sorted(marks, key=lambda each: each.at):
         if graphs.times and mark.at >= graphs.times[0]:

@@ -1,4 +1,4 @@
-"""Graphs as the API gives them."""
+"""Defines the graph models that the API returns."""
 
 from __future__ import annotations
 
@@ -58,4 +58,4 @@ class Graphs(BaseModel):
 
 
 class NoHistory(Exception):
-    """The past cannot be drawn. The text says why, and may be shown to the caller."""
+    """No history is available to draw. The message gives the reason, and may be shown to the caller."""

@@ -30,7 +30,7 @@ def draw_node(span: Span, samples: Samples, node: str) -> Graphs:
 
 
 def draw_folder(span: Span, samples: Samples, node: str, folder: str) -> Graphs:
-    """Draw the disk that holds the folder of a volume."""
+    """Draw the usage of the disk that holds a volume's directory."""
     graphs = draw_node(span, samples, node)
     mounts = [mount for mount in _list_mounts(samples.align(node)) if PurePosixPath(folder).is_relative_to(mount)]
     if not mounts:
@@ -41,7 +41,10 @@ def draw_folder(span: Span, samples: Samples, node: str, folder: str) -> Graphs:
 
 
 def draw_volume(span: Span, samples: Samples, volume: str, since: float) -> Graphs:
-    """Join what the nodes have noted: a volume moves with its pod, and counts once if several nodes mount it."""
+    """Draw a volume's usage from the samples of all nodes.
+
+    A volume moves with its pod, and counts once if several nodes mount it.
+    """
     key = f"volume:{volume}"
     rows = zip(*(samples.align(node, since) for node in samples.nodes), strict=True)
     joined = [next((sample for sample in row if sample and key in sample), None) for row in rows]
@@ -54,7 +57,10 @@ def draw_volume(span: Span, samples: Samples, volume: str, since: float) -> Grap
 
 
 def draw_pods(span: Span, samples: Samples, owns: Callable[[str], bool], since: float, *, node: str = "", named: bool) -> Graphs:
-    """Draw the sum of the pods whose names `owns` accepts. `node` is that of a single pod; `named` allows names of nodes."""
+    """Draw the total usage of the pods whose names `owns` accepts.
+
+    `node` is the node of a single pod, and `named` allows the texts to name nodes.
+    """
     owns = cache(owns)
     sums = {name: [_sum_pods(sample, owns) for sample in samples.align(name)] for name in ([node] if node else samples.nodes)}
     tables = [{name: [row[column] for row in rows] for name, rows in sums.items()} for column in range(len(_POD_CHARTS))]
@@ -84,7 +90,7 @@ def draw_pods(span: Span, samples: Samples, owns: Callable[[str], bool], since: 
 
 
 def _sum_pods(sample: Sample | None, owns: Callable[[str], bool]) -> Values:
-    """Return a value for each chart."""
+    """Sum the usage of the pods that `owns` accepts, and return one value for each chart."""
     if sample is None:
         return [None] * len(_POD_CHARTS)
     pods = [numbers for name, numbers in sample.items() if owns(name) and len(numbers) == len(_POD_CHARTS)]
@@ -101,7 +107,7 @@ def _draw_machines(span: Span, samples: Samples, aligned: _Aligned, busiest: int
 
 
 def _draw_disk(title: str, row: Sequence[Sample | None], key: str) -> Chart:
-    """Draw what `df` calls used, and where the disk is full: its size without the blocks that the file system reserves."""
+    """Draw a disk's used space as `df` reports it, and the level at which the disk is full: its size minus reserved blocks."""
     taken, sizes, reserves = (_read_column(row, key, column) for column in range(3))
     first = next((reserve for reserve in reserves if reserve is not None), None)
 

@@ -1,4 +1,4 @@
-"""Reads samples from the nodes with the server's keys. One reading serves all users, so callers check rights first."""
+"""Reads samples from the nodes with the server's keys. All users share the result, so callers check permissions first."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class RecordedSamples(Samples):
 
 
 async def read_samples(sources: Sources, span: Span, file: File, namespace: str = "") -> Samples:
-    """Raises NoHistory; without a text if the caller has asked for live samples."""
+    """Return the nodes' samples for `span`. Raises NoHistory, which has no message if the caller asked for live samples."""
     if span == "live":
         raise NoHistory
     if not sources.has_machines:
@@ -70,7 +70,10 @@ def _read_over_ssh(options: Options, selection: Selection) -> Samples | None:
 
 
 def _find_last_removal(options: Options, cluster: str) -> float:
-    """Return its time from this computer's journal. Neither the record nor Kubernetes remembers a removed node."""
+    """Return the time of the last node removal from the local operation log.
+
+    Neither the state nor Kubernetes remembers a removed node.
+    """
     from sloth.phases.old_nodes import RetireOldNodes
     from sloth.phases.remove_nodes import RemoveNodes
 

@@ -1,4 +1,7 @@
-"""The graphs of each subject, as far as the caller may see them: its past, or else live samples and the reason."""
+"""Builds the graphs of a cluster, object or application, as far as the caller may see them.
+
+A graph shows the history, or else live samples and the reason why there is no history.
+"""
 
 from __future__ import annotations
 
@@ -189,7 +192,7 @@ async def _graph_claim(sources: Sources, span: Span, client: AsyncClient, claim:
 
 
 async def _find_folder(client: AsyncClient, volume: str) -> tuple[str, str]:
-    """Return the node and the folder of a volume; empty if it has none, or the caller may not see it."""
+    """Return the node and the directory of a volume, or empty strings if there are none or the caller may not see the volume."""
     try:
         found = read_volume(await client.get("persistentvolumes", volume))
     except ApiError:
@@ -209,7 +212,7 @@ async def _require_list(client: AsyncClient, kind: str, namespace: str) -> None:
 
 
 def _expect_nodes(samples: Samples, nodes: set[str]) -> Samples:
-    """Count nodes as missing that Kubernetes knows and the record does not."""
+    """Mark as missing the nodes that Kubernetes knows but sloth's state does not."""
     foreign = dict.fromkeys(nodes - {"", *samples.nodes}, "not set up by sloth")
     return replace(samples, unread={**samples.unread, **foreign})
 
@@ -225,7 +228,7 @@ def _explain_local(graphs: Graphs, samples: Samples) -> None:
 
 
 def _warn_of_removal(graphs: Graphs, samples: Samples, since: float = 0) -> None:
-    """Say that sums are too low, if a node was removed in the time shown and after their subject was created."""
+    """Add a note that sums may be too low, if a node was removed in the period shown and after the graphed object's creation."""
     if isinstance(samples, RecordedSamples) and samples.removed_at > max(samples.times[0], since):
         graphs.covers = "on the present nodes only"
         graphs.notes.append("A node was removed in this time. Its history went with it, so earlier sums may be too low.")

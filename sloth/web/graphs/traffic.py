@@ -20,7 +20,7 @@ _COUNTED = "Requests include sloth's health checks. The Traefik of K3s and RKE2 
 
 
 class _Amounts(NamedTuple):
-    """What one node has passed to a site per minute."""
+    """The traffic per minute that one node has passed to a site."""
 
     requests: float
     failed: float
@@ -40,7 +40,7 @@ async def explain_absence(client: AsyncClient, site: Key) -> str:
 
 
 def add_traffic(graphs: Graphs, samples: Samples, site: Key, since: float, *, named: bool) -> None:
-    """Put the charts of requests first. `named` allows the names of nodes."""
+    """Insert the request charts before the other charts. `named` allows the texts to name nodes."""
     service = name_in_traefik(site.namespace, site.name, "http")
     # A sample covers the step before it, when the name may have belonged to somebody else.
     aligned = {node: list(samples.align(node, since + samples.selection.step, "traffic")) for node in samples.nodes}
@@ -76,7 +76,7 @@ def _read(sample: Sample, key: str) -> float:
 
 
 def _sum_site(sample: Sample | None, service: str) -> _Amounts | None:
-    """Return None if the node has no sample, or had no room for this site in its sample."""
+    """Sum a site's traffic in one sample. Return None if the node has no sample, or the sample had no room for this site."""
     own = {key.removeprefix(f"{service}/"): _read(sample or {}, key) for key in sample or () if key.startswith(f"{service}/")}
     if sample is None or ("more" in sample and not own):
         return None

@@ -1,4 +1,4 @@
-"""The certificate of team mode: the operator's, or a self-signed one that is kept."""
+"""Provides the TLS certificate for team mode: the operator's certificate, or a self-signed certificate that is reused."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ _RENEWAL = timedelta(days=30)
 
 
 def keep_self_signed(folder: Path, names: Sequence[str]) -> tuple[Path, Path]:
-    """Return the files of certificate and key. They are recreated near their expiry, and if the first name is not in them.
+    """Return the self-signed certificate and key files.
+
+    Both are recreated near expiry, or if the certificate lacks the first of `names`.
 
     Not for the other names: addresses come and go, and each new certificate is a new warning in every browser.
     """
@@ -34,7 +36,7 @@ def keep_self_signed(folder: Path, names: Sequence[str]) -> tuple[Path, Path]:
 
 
 def read_certificate(certificate: Path, key: Path) -> x509.Certificate:
-    """Return the first certificate of the file, if the pair can serve. Raises UsageError."""
+    """Return the first certificate in the file, if the certificate and key are usable for TLS. Raises UsageError."""
     try:
         # With a password, so that OpenSSL does not ask for one.
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password="")
@@ -47,7 +49,7 @@ def read_certificate(certificate: Path, key: Path) -> x509.Certificate:
 
 
 def list_names(certificate: x509.Certificate) -> list[str]:
-    """Its host names, without wildcards."""
+    """List the certificate's host names, without wildcards."""
     found = [each.value for each in certificate.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
     return [name.lower() for each in found for name in each.get_values_for_type(x509.DNSName) if "*" not in name]
 

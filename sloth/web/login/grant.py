@@ -1,4 +1,4 @@
-"""What a provider has granted to one user."""
+"""Defines a grant: the tokens that an OpenID Connect provider has issued to one user."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ _EARLY = 60.0  # seconds before the expiry at which a token is refreshed
 
 
 class GrantEnded(Exception):
-    """The provider gives no more tokens for this log-in."""
+    """The identity provider issues no more tokens for this login."""
 
 
 @dataclass(frozen=True)
 class Grant:
-    """`notice` tells the user what the provider left out."""
+    """The tokens and identity of one OpenID Connect login. `notice` tells the user what the provider left out."""
 
     issuer: str
     client_id: str

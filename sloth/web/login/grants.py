@@ -1,4 +1,4 @@
-"""The grants of all users: sealed at rest, and refreshed before they expire."""
+"""Stores the OpenID Connect grants of all users encrypted, and refreshes the grants before they expire."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _PAUSE = 5.0  # seconds between two refreshes that fail
 
 
 class CurrentToken(Secret):
-    """The ID token of one grant. It stays the same object, and equal only to itself, when the grant is refreshed.
+    """The current ID token of one grant. The object stays the same, and equal only to itself, when the grant is refreshed.
 
     So the user's `Actor` stays the same: clients, watches and plans go on with the new value. The masker never learns it.
     """
@@ -43,7 +43,10 @@ class CurrentToken(Secret):
 
 
 class Grants:
-    """Every method blocks, and raises SlothError. Threads are never cancelled, so no rotated refresh token gets lost."""
+    """Stores and refreshes grants. Every method blocks, and raises SlothError.
+
+    Threads are never cancelled, so no rotated refresh token is lost.
+    """
 
     def __init__(self, store: Store, keys: Keys, provider: Provider) -> None:
         self._store, self._keys, self._provider = store, keys, provider
@@ -72,7 +75,7 @@ class Grants:
         return token
 
     def release(self, grant_id: str) -> None:
-        """Forget the grant unless a session still uses it. The user's last one is also revoked at the provider.
+        """Delete the grant unless a session still uses it. A user's last grant is also revoked at the provider.
 
         Only the last, because a provider may end all of a user's grants with one (RFC 7009, section 2.1), as Google does.
         """

@@ -1,4 +1,4 @@
-"""The server's keys: one signs tokens for programs, one encrypts what the provider gave. joserfc is imported on first use."""
+"""The server's keys: one signs API tokens, and one encrypts the identity provider's tokens. joserfc is imported on first use."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _LARGEST_SEALED = 1 << 20  # bytes; an ID token with many groups exceeds joserfc
 
 
 class Keys:
-    """They are in one file, sealed as records are. Every method blocks at first, and raises SlothError."""
+    """The signing and encryption keys, in one file that is encrypted like the state.
+
+    Every method blocks on first use, and raises SlothError.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._path, self._root = folder / "keys.sealed", folder.parent
@@ -32,7 +35,7 @@ class Keys:
         return jwt.encode({"alg": _SIGNATURE}, claims, self.pair[0])
 
     def verify(self, token: str) -> dict[str, Any] | None:
-        """The claims of a token that `sign` returned."""
+        """Return the claims of a token that `sign` created, or None if the token is invalid."""
         from joserfc import errors, jwt
 
         try:
@@ -46,7 +49,7 @@ class Keys:
         return jwe.encrypt_compact(dict(_ENCRYPTION), json.dumps(content), self.pair[1])
 
     def unseal(self, sealed: str) -> dict[str, Any] | None:
-        """The content of a text that `seal` returned."""
+        """Decrypt a text that `seal` created, or return None if the text is invalid."""
         from joserfc import errors, jwe
 
         registry = jwe.JWERegistry(algorithms=list(_ENCRYPTION.values()))

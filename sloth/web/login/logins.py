@@ -1,4 +1,4 @@
-"""From a cookie or a token to the caller.
+"""Identifies the caller from a cookie or a token.
 
 On the loopback only the owner comes in: the address that `sloth ui` opens has a ticket, which becomes a cookie once.
 In team mode the owner never does.
@@ -34,7 +34,7 @@ SESSION_LIFETIME, TICKET_LIFETIME = 7 * 86400, 3600  # seconds
 
 @dataclass(frozen=True)
 class Team:
-    """What a team gets: these `clusters`. Users of the `provider` get only those that are `trusting` it."""
+    """The `clusters` that a team may access. Users of the `provider` get only the clusters in `trusting`, which trust it."""
 
     clusters: frozenset[str]
     provider: Provider | None = None
@@ -42,7 +42,7 @@ class Team:
 
 
 class Logins:
-    """All methods but `identify` block. They raise SlothError.
+    """Manages the sessions of a server. All methods but `identify` block, and the methods raise SlothError.
 
     Cookies and tickets count only in their `realm`. The owner's is new for each process: a tab that stays open sends its cookie
     to whoever takes the port next.
@@ -57,7 +57,7 @@ class Logins:
         self._grants = Grants(self.store, self.keys, self.provider) if self.provider else None
 
     def issue(self) -> str:
-        """Return a new ticket of the owner."""
+        """Return a new one-time login ticket for the owner."""
         return self._start(Session("", "ticket", time.time() + TICKET_LIFETIME))
 
     def redeem(self, ticket: str) -> str | None:
@@ -86,7 +86,7 @@ class Logins:
             self._release_grant(session)
 
     def revoke_token(self, token_id: str, name: str) -> bool:
-        """Return whether this user had such a token."""
+        """Revoke an API token of the user `name`, and return whether the user had such a token."""
         if session := self.tokens.revoke(token_id, name):
             self._release_grant(session)
         return session is not None

@@ -38,7 +38,7 @@ _CLAIMS_HINT = "make the provider put the claim into the ID token, not only into
 
 @dataclass(frozen=True)
 class Attempt:
-    """A log-in under way. The browser keeps it in a sealed cookie."""
+    """A login in progress. The browser stores the attempt in an encrypted cookie."""
 
     state: str
     nonce: str
@@ -49,7 +49,7 @@ class Attempt:
 
 
 class _Signatures(JWSRegistry):
-    """As tolerant as the API server: a header may have unknown fields (RFC 7515, section 4) and certificates."""
+    """A JWS registry as tolerant as the API server: a header may have unknown fields (RFC 7515, section 4) and certificates."""
 
     max_header_length = 16 << 10
 
@@ -58,7 +58,7 @@ class _Signatures(JWSRegistry):
 
 
 class Provider:
-    """Every method blocks, and raises CredentialsError."""
+    """The client of one OpenID Connect provider. Every method blocks, and raises CredentialsError."""
 
     def __init__(self, spec: OidcSpec) -> None:
         self.spec = spec
@@ -95,7 +95,7 @@ class Provider:
             return self._read(_fetch_keys(client, metadata), tokens, nonce={"essential": True, "value": attempt.nonce})
 
     def refresh(self, grant: Grant) -> Grant:
-        """Raises GrantEnded if the provider has ended the log-in."""
+        """Return the grant with refreshed tokens. Raises GrantEnded if the provider has ended the login."""
         with self._connect() as (client, metadata):
             keys = _fetch_keys(client, metadata)  # first: after the refresh, a failure would lose the rotated token
             try:
@@ -110,7 +110,7 @@ class Provider:
                 raise GrantEnded from None
 
     def revoke(self, grant: Grant) -> None:
-        """As far as the provider can: sloth has forgotten the token in any case."""
+        """Revoke the grant's refresh token at the provider, if possible. sloth has already forgotten the token in any case."""
         with suppress(CredentialsError), self._connect() as (client, metadata):
             if grant.refresh_token and "revocation_endpoint" in metadata:
                 client.revoke_token(metadata["revocation_endpoint"], grant.refresh_token, "refresh_token")
@@ -148,7 +148,7 @@ class Provider:
             yield "The provider gave no refresh token, so this log-in and its tokens for programs end with the ID token."
 
     def _read_name(self, claims: Mapping[str, Any]) -> str:
-        """By the API server's rules, so that a log-in that it would reject fails here, with the reason."""
+        """Return the user name by the API server's rules, so that a login that it would reject fails here, with the reason."""
         claim = self.spec.username_claim
         value = claims.get(claim)
         if not value or not isinstance(value, str):
@@ -192,7 +192,7 @@ class Provider:
 
 
 def _ask_for_refresh(issuer: str, scopes: Collection[str]) -> dict[str, str]:
-    """The parameters with which this provider gives a refresh token."""
+    """Return the authorization parameters that make this provider issue a refresh token."""
     host = urlsplit(issuer).hostname
     if host in _GOOGLE:  # it has no such scope, and gives one only with a consent (int128/kubelogin#405)
         return {"access_type": "offline", "prompt": "consent"}
@@ -202,7 +202,7 @@ def _ask_for_refresh(issuer: str, scopes: Collection[str]) -> dict[str, str]:
 
 
 def _fetch_keys(client: OAuth2Client, metadata: Mapping[str, Any]) -> KeySet:
-    """Each time, so that the provider can rotate them."""
+    """Fetch the provider's signing keys. The keys are not cached, so that the provider can rotate them."""
     return KeySet.import_key_set(_get(client, metadata["jwks_uri"]))
 
 

@@ -1,4 +1,4 @@
-"""Errors as a team member gets them: neither the server's machine nor advice about its kubeconfigs concerns them."""
+"""Rewrites errors for team members, who should see neither details of the server's machine nor advice about its kubeconfigs."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ Its log names the cause, after "Unable to authenticate the request"."""
 
 
 def hide_machine(error: SlothError) -> SlothError:
-    """Move a failure of the server's own files or credentials to its log. It can come before RBAC has judged the caller."""
+    """Log a failure of the server's own files or credentials, and return a generic error instead.
+
+    Such a failure can occur before RBAC has authorized the caller.
+    """
     caller = CURRENT_CALLER.get()
     is_own = isinstance(error, (CredentialsError, StateError)) and not error.code.startswith(_FOR_CALLER)
     if caller is None or caller.actor.is_owner or not (is_own or error.code in _OF_MACHINE):
@@ -29,7 +32,7 @@ def hide_machine(error: SlothError) -> SlothError:
 
 
 def explain_rejection(error: ApiError) -> SlothError:
-    """Return the error as it concerns the caller."""
+    """Return the API server's error, with advice that a team member can act on."""
     caller = CURRENT_CALLER.get()
     if caller is None or caller.actor.is_owner:
         return error

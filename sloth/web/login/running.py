@@ -1,4 +1,4 @@
-"""How a second `sloth ui` finds the first: by a private file that the first keeps locked as long as it serves."""
+"""Lets a second `sloth ui` find the first, through a private file that the first keeps locked while it serves."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sloth.web.login.store import find_folder
 
 @dataclass(frozen=True)
 class Running:
-    """A server of another process."""
+    """A `sloth ui` server that runs in another process."""
 
     origin: str
     logins: Logins
@@ -29,7 +29,7 @@ class Running:
 
 @contextmanager
 def register_running(options: Options, port: int, logins: Logins, *, read_only: bool = False) -> Iterator[None]:
-    """Raises StateError."""
+    """Announce this server in a locked file while the block runs. Raises StateError."""
     path = find_folder(options) / f"running-{_digest(options, read_only)}-{port}.json"
     with explain_write_errors(path.parent):
         private(path.parent)
@@ -43,7 +43,7 @@ def register_running(options: Options, port: int, logins: Logins, *, read_only: 
 
 
 def find_running(options: Options, port: int | None, *, read_only: bool = False) -> Running | None:
-    """A server that shows the same clusters, on this port if one is given."""
+    """Find a running server that shows the same clusters, on `port` if a port is given."""
     folder = find_folder(options)
     for path in sorted(folder.glob(f"running-{_digest(options, read_only)}-{'*' if port is None else port}.json")):
         if found := _read_locked(path):
@@ -64,7 +64,10 @@ def _read_locked(path: Path) -> dict[str, str] | None:
 
 
 def _digest(options: Options, read_only: bool) -> str:
-    """Of what decides which clusters a server shows. The host, because a home folder may be on a network disk."""
+    """Hash the settings that decide which clusters a server shows.
+
+    The host name is included, because a home directory may be on a network disk.
+    """
     parts = [__version__, os.uname().nodename, options.state, os.environ.get("KUBECONFIG", ""), options.env]
     parts += [str(file.resolve()) for file in options.files]
     if read_only:

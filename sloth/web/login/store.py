@@ -32,12 +32,12 @@ CREATE TABLE IF NOT EXISTS sessions (
 
 
 def find_folder(options: Options) -> Path:
-    """The folder of the server's files."""
+    """Return the directory that holds the server's files."""
     return data_dir(options.state_dir) / "ui"
 
 
 class Store:
-    """Every method blocks, and raises StateError."""
+    """The SQLite database of users, sessions and grants. Every method blocks, and raises StateError."""
 
     def __init__(self, folder: Path) -> None:
         self._path, self._audit = folder / "logins.db", folder.parent / "audit"
@@ -57,7 +57,7 @@ class Store:
             return database.execute(statement, values).rowcount > 0
 
     def add_session(self, session: Session, sealed_grant: str = "") -> None:
-        """Also deletes what has expired, and the user's oldest browsers beyond the limit."""
+        """Store a session. Also delete expired sessions, and the user's oldest browser sessions beyond the limit."""
         with self._open() as database:
             database.execute("DELETE FROM sessions WHERE expires < ?", (time.time(),))
             if sealed_grant:
@@ -75,7 +75,7 @@ class Store:
 
     @contextmanager
     def _open(self) -> Iterator[sqlite3.Connection]:
-        """One transaction."""
+        """Open the database for one transaction."""
         try:
             if not self._path.exists():
                 private(self._path.parent)

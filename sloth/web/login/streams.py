@@ -1,4 +1,4 @@
-"""Ends WebSockets and streamed answers when their log-in ends, and when the server stops."""
+"""Ends WebSockets and streamed responses when the caller's login ends, and when the server stops."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _POLICY_VIOLATION = 1008  # RFC 6455, section 7.4.1
 
 
 class EndStreams:
-    """ASGI middleware. Its checks also keep the ID token of an open stream fresh."""
+    """ASGI middleware that ends a stream when its login ends. The checks also keep the ID token of an open stream fresh."""
 
     def __init__(self, app: ASGIApp, logins: Logins, stopping: threading.Event) -> None:
         self._app, self._logins, self._stopping = app, logins, stopping

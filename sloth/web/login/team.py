@@ -1,4 +1,4 @@
-"""What a team gets: which clusters are shared, and which provider logs people in."""
+"""Configures team mode: which clusters are shared, and which identity provider logs users in."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sloth.web.login.provider import Provider
 
 
 def form_team(options: Options, known: Sequence[ClusterInfo], share: Sequence[str], oidc_file: Path | None) -> Team:
-    """Share the named clusters, or else those that sloth created. Raises SlothError."""
+    """Configure a team that shares the clusters in `share`, or else all clusters that sloth created. Raises SlothError."""
     shared = _select(known, share)
     recorded = {each.name: _read_recorded(options, each.name) for each in shared if each.source == "record"}
     wanted = load_oidc(oidc_file) if oidc_file else _choose_provider(recorded)
@@ -44,7 +44,7 @@ def _select(known: Sequence[ClusterInfo], share: Sequence[str]) -> list[ClusterI
 
 
 def _read_recorded(options: Options, cluster: str) -> OidcSpec | None:
-    """Not from the spec's file: API servers trust what was applied."""
+    """Read a cluster's OIDC settings from the state. The spec file is not used, because API servers trust what was applied."""
     oidc = known_spec(replace(options, cluster=cluster)).spec.access.oidc
     place = find_place(data_root(options), cluster)
     return locate_files(oidc, Path(place.files[0]).parent, options.user.warn) if oidc and place else oidc

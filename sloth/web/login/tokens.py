@@ -36,7 +36,7 @@ class NewToken(Token):
 
 
 class Tokens:
-    """Every method blocks, and raises SlothError. `name` selects one user's tokens; None, those of all."""
+    """Manages API tokens. Every method blocks, and raises SlothError. `name` selects one user's tokens, and None selects all."""
 
     def __init__(self, store: Store, keys: Keys) -> None:
         self._store, self._keys = store, keys
@@ -62,7 +62,7 @@ class Tokens:
         return [_describe(Session(*row)) for row in self._store.query(statement, time.time(), name)]
 
     def revoke(self, token_id: str, name: str | None = None) -> Session | None:
-        """Return the session that has ended, if there was one."""
+        """Revoke a token, and return its session, or None if the token was not found."""
         is_listed = any(each.id == token_id for each in self.list(name))
         session = self._store.find_session(token_id, "token") if is_listed else None
         if session:
@@ -71,7 +71,7 @@ class Tokens:
         return session
 
     def find(self, value: str) -> Session | None:
-        """The session of a token that is signed by this server, and neither expired nor revoked."""
+        """Return the session of a token that this server signed and that is neither expired nor revoked."""
         claims = self._keys.verify(value)
         return self._store.find_session(claims["jti"], "token") if claims else None
 

@@ -1,4 +1,4 @@
-"""Local users, for teams without a provider. Clusters see them by impersonation, always under a prefix."""
+"""Manages local users, for teams without an identity provider. Clusters see the users by impersonation, always with a prefix."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _HASHER = PasswordHasher()  # Argon2id with 64 MiB: the second recommendation of
 
 @dataclass(frozen=True)
 class User:
-    """Names are without the prefix."""
+    """A local user. The user and group names do not include the prefix."""
 
     name: str
     groups: tuple[str, ...] = ()
@@ -34,7 +34,7 @@ class User:
 
 
 class Users:
-    """Every method blocks, and raises SlothError."""
+    """Manages the local users. Every method blocks, and raises SlothError."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -53,7 +53,7 @@ class Users:
         raise UsageError("web/user-not-found", f"user {name} not found", hint="sloth ui users list")
 
     def check_new(self, user: User) -> None:
-        """So that nobody types a password in vain."""
+        """Check that the names are valid and the user does not exist, so that nobody types a password in vain."""
         _check_names([user.name, *user.groups])
         if self.find(user.name):
             raise UsageError("web/user-exists", f"user {user.name} exists already", hint=f"sloth ui users passwd {user.name}")
@@ -65,7 +65,7 @@ class Users:
             self._store.change("INSERT INTO users VALUES (?, ?, ?)", user.name, hashed, " ".join(user.groups))
 
     def set_password(self, name: str, password: str) -> None:
-        """Ends the user's sessions and tokens: whoever knew the old password could have created them."""
+        """Change the password, and end the user's sessions and tokens, which anyone with the old password could have created."""
         hashed = _hash(password)
         with self._store.log_change("patch", "users", self.get(name).name, subresource="password"):
             self._store.change("UPDATE users SET password = ? WHERE name = ?", hashed, name)
@@ -77,12 +77,12 @@ class Users:
             self._store.change("UPDATE users SET member_of = ? WHERE name = ?", " ".join(groups), name)
 
     def remove(self, name: str) -> None:
-        """Ends the user's sessions and tokens."""
+        """Delete the user, which also ends the user's sessions and tokens."""
         with self._store.log_change("delete", "users", self.get(name).name):
             self._store.change("DELETE FROM users WHERE name = ?", name)
 
     def verify(self, name: str, password: str) -> User | None:
-        """Takes as long for an unknown name as for a wrong password."""
+        """Return the user if the password is correct. An unknown name takes as long to check as a wrong password."""
         decoy = _hash_decoy()
         rows = self._store.query("SELECT password FROM users WHERE name = ?", name) if _NAME.fullmatch(name) else []
         try:
@@ -113,5 +113,5 @@ def _hash_decoy() -> str:
 
 
 def _encode(password: str) -> bytes:
-    """Terminals and browsers compose accents differently."""
+    """Normalize and encode a password, because terminals and browsers compose accents differently."""
     return unicodedata.normalize("NFC", password).encode(errors="surrogatepass")

@@ -1,4 +1,4 @@
-"""Describes the applications of the spec from their objects in the cluster, with the caller's own rights."""
+"""Describes the applications of the spec from their objects in the cluster, with the caller's own permissions."""
 
 from __future__ import annotations
 
@@ -149,7 +149,7 @@ def find_site(name: str, namespace: str, objects: ObjectsByKind) -> Object | Non
 
 
 async def describe_application(client: AsyncClient, name: str, namespace: str, objects: ObjectsByKind) -> RunningApplication:
-    """Describe what is left of an application. Raises SlothError."""
+    """Describe an application from those of its objects that exist in the cluster. Raises SlothError."""
     own = {kind: [each for each in _select(objects, kind, namespace) if name_entry(each) == name] for kind in objects}
     workloads = [item for kind in _WORKLOADS for item in own[kind] if _is_part(item)]
     claims = {*list_claims(workloads), *(f"{namespace}/{each['metadata']['name']}" for each in own[_CLAIMS])}

@@ -53,7 +53,10 @@ class Cause(BaseModel):
 
 @dataclass(frozen=True)
 class Diagnosis:
-    """`tone` is that of the worst fault from which the object or its application suffers; `neutral` while that is not known."""
+    """The diagnosis of one object.
+
+    `tone` reflects the worst fault of the object or its application, or is `neutral` while that is unknown.
+    """
 
     causes: list[Cause] = field(default_factory=list)
     tone: Tone | None = None
@@ -65,7 +68,7 @@ class Diagnosis:
 
 
 class LiveDiagnosis:
-    """The diagnosis for one open page. It reads logs, so it is repeated less often than the object is read."""
+    """The cached diagnosis for one open page. Diagnosing reads logs, so it is repeated less often than the object is read."""
 
     def __init__(self, scope: Scope, sources: Sources) -> None:
         self._sources = sources
@@ -74,7 +77,7 @@ class LiveDiagnosis:
         self._version: object = None
 
     async def read(self, item: Object) -> Diagnosis:
-        """Return the latest diagnosis. A silent kubelet does not hold up the page."""
+        """Return the latest diagnosis. An unreachable kubelet does not delay the page."""
         verdict = judge(item)
         version = item["metadata"].get("uid"), item["metadata"].get("generation"), verdict[0]
         if version != self._version:  # the last findings are about something else
@@ -103,7 +106,7 @@ async def diagnose(scope: Scope, item: Object, sockets: KeptSockets, sources: So
 
 
 def _report_failure(why: str) -> Diagnosis:
-    """Return a diagnosis that says neither healthy nor sick."""
+    """Return a diagnosis which says that the check failed, so that the object counts as neither healthy nor unhealthy."""
     return Diagnosis([Cause(title="It could not be checked", detail=why)], "neutral")
 
 
@@ -171,7 +174,7 @@ async def _describe_cause(reader: Reader, found: assistant.Cause, pods: list[Obj
 
 
 def choose_lines(log: list[str]) -> list[str]:
-    """Return the last lines, and before them the errors that a long stack trace has pushed out."""
+    """Return the last log lines, preceded by any errors that a long stack trace has pushed out of those lines."""
     last = log[-_SHOWN_LINES:]
     errors = [] if any(map(is_error, last)) else [group.line for group in group_errors(log)[:_SHOWN_ERRORS]]
     return [*errors, "…", *last] if errors else last

@@ -8,7 +8,7 @@ from sloth.web.objects.pods import escape_field
 
 
 async def list_events(client: AsyncClient, item: Object) -> list[Object]:
-    """Newest first; not those of an earlier object of the same name. Raises ApiError."""
+    """List the object's events, newest first, without the events of an earlier object of the same name. Raises ApiError."""
     meta = item["metadata"]
     uid = "" if item["kind"] == "Node" else meta.get("uid", "")  # a kubelet gives the node's name as its uid
     kind = f"{item['apiVersion']}/{item['kind']}"

@@ -1,4 +1,4 @@
-"""An object's relatives: its owners, what it owns, what leads to it, and what it uses."""
+"""Finds the objects related to an object: its owners, its children, the objects that refer to it, and the objects it uses."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class Family(BaseModel):
 
 
 async def find_family(client: AsyncClient, item: Object) -> Family:
-    """Raises SlothError; what the cluster refuses is left out."""
+    """Find the objects related to `item`. Objects that the cluster refuses to show are left out. Raises SlothError."""
     return await _Search(client, item).run()
 
 
@@ -133,7 +133,7 @@ class _Search:
     async def _add_all(
         self, own: Relative, verb: str, items: Sequence[Object], *, before: bool = False
     ) -> list[tuple[Object, Relative]]:
-        """Sick ones first."""
+        """Add `items` as relatives of `own`, up to the limit and with unhealthy objects first."""
         shown = sorted(items, key=lambda each: not is_sick(judge(each, datetime.now(UTC))[0]))[:MOST_SHOWN]
         added = [(each, await self._add(each, own.column + (-1 if before else 1))) for each in shown]
         for _, other in added:
@@ -159,7 +159,7 @@ class _Search:
         return self._relatives.setdefault(key, made)
 
     async def _look_up(self, reference: Reference, column: int) -> tuple[Relative, Object | None]:
-        """Its name stands in an object that the caller has read, so it is shown in any case."""
+        """Look up and add a referenced object. The name is always shown, because the caller has read it in another object."""
         kind, name = reference
         verdict: tuple[Tone, str] = ("warning", "Not found")
         try:
@@ -189,7 +189,7 @@ class _Search:
 
 
 def _is_retired(item: Object) -> bool:
-    """An old revision; the rollout's history has it."""
+    """Return whether the object is the ReplicaSet of an old revision. The rollout history shows such revisions."""
     return item["kind"] == "ReplicaSet" and not item["spec"].get("replicas") and not part(item, "status").get("replicas")
 
 

@@ -1,4 +1,4 @@
-"""The logs of a pod, or of all pods of a workload or Service, side by side. Nothing is read while nobody takes it."""
+"""Reads the logs of a pod, or of all pods of a workload or Service, concurrently. Reading pauses while nobody consumes lines."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ _Time = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 class LogQuery(msgspec.Struct, kw_only=True):
-    """`filter` keeps the lines that contain it, in any case of letters. `tail` and the times count before it."""
+    """The options for reading logs. `filter` keeps the lines that contain the text, ignoring case.
+
+    `tail` and the times apply before the filter.
+    """
 
     container: str = ""
     process: str = ""  # of the workload's application; `*` for all
@@ -52,7 +55,10 @@ class LogQuery(msgspec.Struct, kw_only=True):
 
 
 class Line(NamedTuple):
-    """`source` is `pod/container`. A line without a `time` is a remark of sloth, such as why a log cannot be read."""
+    """One log line. `source` is `pod/container`.
+
+    A line without a `time` is a remark by sloth, such as why a log is unreadable.
+    """
 
     source: str
     time: str
@@ -68,7 +74,7 @@ class _Run(NamedTuple):
 
 
 class LogReader:
-    """Reads once."""
+    """Reads the logs of one target. Each reader can be used only once."""
 
     def __init__(self, target: Target, query: LogQuery) -> None:
         if query.start and not 1970 <= query.start.year < 9999:  # UTC has no room for the first and last hours
@@ -123,7 +129,10 @@ class LogReader:
         return sum(not task.done() for task in self._tasks.values())
 
     def _check_opened(self) -> None:
-        """A follower waits for containers that have not started, which the kubelet answers with 400."""
+        """Raise the error if no log could be opened.
+
+        When following, wait instead for containers that have not started, for which the kubelet responds with 400.
+        """
         if self._failed and len(self._failed) == len(self._tasks):
             error = next(iter(self._failed.values()))
             if not (self._follow and isinstance(error, ApiError) and error.status == 400):
@@ -138,7 +147,7 @@ class LogReader:
             return False
 
     async def _scan(self, item: Object) -> bool:
-        """Open the logs that are not read yet. Returns whether more may come."""
+        """Open the logs that are not being read yet. Return whether more logs may appear."""
         if self._query.process:
             pods = await list_application_pods(self._target.client, item, self._query.process)
         else:
@@ -186,7 +195,7 @@ class LogReader:
         self._restarts = {(run.uid, run.container): run.restarts for run in runs}
 
     def _list_runs(self, pod: Object) -> dict[_Run, bool]:
-        """Each with whether it is running. By default, the init container that holds up the main one is read, too."""
+        """Map each container run to whether it is running. By default, an init container that blocks the pod is included."""
         states, meta = _map_statuses(pod), pod["metadata"]
         awaited = "" if self._query.container else find_awaited_init(pod)
         runs = {}
@@ -229,7 +238,10 @@ class LogReader:
             opened.set()
 
     async def _deliver(self, run: _Run, lines: list[Line], known: str) -> None:
-        """`known` is the time of the last line before the log was opened again; that begins at a whole second."""
+        """Queue the new lines that match the filter.
+
+        `known` is the time of the last line before the log was reopened, because a reopened log begins at a whole second.
+        """
         wanted = self._query.filter.casefold()
         if known and self._last_times.get(run) == known:
             lines = list(dropwhile(lambda line: line.time <= known, lines))
@@ -239,7 +251,7 @@ class LogReader:
 
 
 async def _read_lines(source: Source, chunks: AsyncIterator[bytes], query: LogQuery) -> AsyncGenerator[list[Line], None]:
-    """Yield batches up to the query's end. The kubelet knows no end, so the tail before one is counted here."""
+    """Yield batches of lines up to the query's end time. The kubelet supports no end time, so the tail is then counted here."""
     splitter, end = Lines(source), query.end
     held = deque[Line](maxlen=max(0, min(query.tail or 0, _MAX_HELD)))
     while True:
@@ -266,13 +278,13 @@ def _is_ready(pod: Object) -> bool:
 
 
 def make_plain(text: str, *, colours: bool = False) -> str:
-    """A line without what only a terminal understands. What a carriage return would overwrite gets a line of its own."""
+    """Remove the terminal control codes from a line. Text that a carriage return would overwrite gets a line of its own."""
     kept = _ESCAPES.sub(lambda found: found[0] if colours and _COLOUR.fullmatch(found[0]) else "", text)
     return kept.strip("\r").replace("\r", "\n")
 
 
 def _split_time(line: LogLine) -> Line:
-    """The kubelet's own errors and the later parts of a very long line have no time."""
+    """Split the timestamp from a log line. The kubelet's own errors and the later parts of a very long line have no timestamp."""
     stamp, _, text = line.text.partition(" ")
     timed = stamp[:4].isdigit() and stamp[10:11] == "T" and len(stamp) < 40
     return Line(f"{line.pod}/{line.container}", stamp if timed else _UNTIMED, text if timed else line.text)

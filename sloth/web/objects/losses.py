@@ -1,4 +1,4 @@
-"""Tells callers what a request without a plan destroys."""
+"""Warns callers about the data or objects that a request without a plan destroys."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MAX_WARNING_BYTES = 2000  # nginx by default answers 502 if all headers togethe
 
 @contextmanager
 def warn_of_losses(client: AsyncClient, response: Response) -> Iterator[AsyncClient]:
-    """Yield a client whose losses become `Warning` headers of the answer."""
+    """Yield a client that reports each destructive change as a `Warning` header of the response."""
     losses: list[Loss] = []
     watched = client.part_of(client.plan)
     watched.on_loss = losses.append
@@ -26,7 +26,7 @@ def warn_of_losses(client: AsyncClient, response: Response) -> Iterator[AsyncCli
 
 
 def _fit_in_headers(losses: Sequence[Loss]) -> list[str]:
-    """Return as many sentences as fit in the headers of an answer, and count the rest."""
+    """Return as many warnings as fit in the headers of a response, and a count of the remaining warnings."""
     texts: list[str] = []
     size = 0
     for loss in losses:

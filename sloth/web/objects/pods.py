@@ -1,4 +1,4 @@
-"""The pods of an object."""
+"""Finds the pods that belong to an object."""
 
 from __future__ import annotations
 
@@ -27,18 +27,18 @@ POD, SERVICE = ("", "Pod"), ("", "Service")
 
 
 def get_group_kind(item: Object) -> tuple[str, str]:
-    """A custom kind may have the name of a built-in one."""
+    """Return the object's API group and kind. The group is needed because a custom kind may have the name of a built-in kind."""
     return item["apiVersion"].rpartition("/")[0], item["kind"]
 
 
 def has_pods(item: Object) -> bool:
-    """Whether it is a pod, or selects pods."""
+    """Return whether the object is a pod or selects pods."""
     kind = get_group_kind(item)
     return kind == POD or (kind in {*WORKLOADS, SERVICE} and bool(selector(item)))
 
 
 async def list_pods(client: AsyncClient, item: Object, *, whole: bool = False) -> list[Object]:
-    """The pod itself, or those of a workload or a Service: MOST_PODS, unless `whole`. Raises ApiError."""
+    """List the pod itself, or the pods of a workload or Service. The number is limited unless `whole` is set. Raises ApiError."""
     if get_group_kind(item) == POD:
         return [item]
     if not has_pods(item):
@@ -64,12 +64,12 @@ async def list_application_pods(client: AsyncClient, item: Object, process: str)
 
 
 def drop_foreign_pods(item: Object, pods: list[Object]) -> list[Object]:
-    """Leave out the pods that a workload selects but another one runs."""
+    """Leave out the pods that match the workload's selector but belong to another controller."""
     if get_group_kind(item) not in WORKLOADS:
         return pods
     return [pod for pod in pods if not controller(pod) or is_controlled_by(pod, item)]
 
 
 def escape_field(value: str) -> str:
-    """As the value of a field selector (apimachinery, pkg/fields/selector.go): names of roles may have any character."""
+    """Escape a value for a field selector (apimachinery, pkg/fields/selector.go). Role names may contain any character."""
     return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")

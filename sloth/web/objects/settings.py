@@ -1,4 +1,4 @@
-"""The variables and resources with which an application runs, read with the user's own rights."""
+"""Reads the environment variables and resources of an application, with the user's own permissions."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class ApplicationSettings(BaseModel):
 
 
 async def read_settings(client: AsyncClient, site: Object) -> ApplicationSettings:
-    """Raises SlothError."""
+    """Read the variables, resources and secret names of the application's site and workers. Raises SlothError."""
     name, namespace = site["metadata"]["name"], site["metadata"]["namespace"]
     processes = [_describe_process("", site, [])]
     for item in await list_readable(client, "deployments.apps", namespace) or ():

@@ -18,7 +18,7 @@ _SHORTEST, _AFTER_FAILURE, _LONGEST = 15.0, 120.0, 600.0  # seconds for which a 
 
 
 class PageReader(PassiveReader):
-    """Also runs the probe `ports`, as the page's user. No other user gets its result."""
+    """A reader that also runs the probe `ports`, as the page's user. No other user gets the probe's result."""
 
     def __init__(self, scope: Scope, kept: KeptSockets, sources: Sources | None = None) -> None:
         super().__init__(scope)
@@ -26,7 +26,7 @@ class PageReader(PassiveReader):
         self._sources = sources
 
     async def read_verdicts(self) -> list[Verdict]:
-        """Take the verdicts from the overview's probe, if the user may see that."""
+        """Return the applications' verdicts from the overview's probe, if the user may see the probe."""
         answer = await self._sources.peek_probe() if self._sources else None
         if answer and not answer.value:
             self.gaps.append(f"the application ({flat([answer.error])[0].summary if answer.error else 'its check runs'})")

@@ -1,4 +1,4 @@
-"""What the object page shows at its top: the object, whether it is healthy and why not, and what the caller may do with it."""
+"""Builds the top of the object page: the object, its health, the causes of any fault, and the actions that the caller may use."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
 
 
 async def list_actions(target: Target, item: Object) -> list[str]:
-    """Those of `edit`, `delete`, `scale`, `logs`, `shell` and `ports` that the object has and the caller may use."""
+    """List the actions that the object supports and the caller may use: `edit`, `delete`, `scale`, `logs`, `shell`, `ports`."""
     client, resource, name = target.client, target.resource, target.name
     asked = {"edit": ("patch", resource, name, ""), "delete": ("delete", resource, name, "")}
     if "scale" in resource.subresources or (has_pods(item) and resource.kind in _SCALED):

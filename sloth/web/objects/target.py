@@ -1,4 +1,4 @@
-"""Which object a request or a feed is about."""
+"""Resolves the object that a request or a feed refers to."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ class Target:
     namespace: str
 
     async def read(self) -> Object:
-        """Raises ApiError."""
+        """Fetch the object from the cluster. Raises ApiError."""
         return await self.client.get(self.resource, self.name, self.namespace)
 
 
 class TargetMessage(msgspec.Struct):
-    """How a feed names an object."""
+    """The fields with which a feed's message identifies an object."""
 
     cluster: str
     kind: str
@@ -50,7 +50,7 @@ class TargetMessage(msgspec.Struct):
 
 
 async def find_target(client: AsyncClient, kind: str, name: str, namespace: str) -> Target:
-    """Raises SlothError: no such kind, or no possible name."""
+    """Resolve the kind and name in a request. Raises SlothError if the kind is unknown or the name is invalid."""
     check_segments(name, namespace)
     resource = await client.resource(kind)
     return Target(client, resource, name, one_place(client, resource, namespace))
@@ -64,7 +64,7 @@ def add_warning(response: Response, text: str) -> None:
 
 
 async def forward_warnings(client: ClientDep, response: Response) -> AsyncClient:
-    """The caller's client; the cluster's warnings become `Warning` headers of the answer, as Kubernetes sends them."""
+    """Return the caller's client, which adds the cluster's warnings to the response as `Warning` headers, like Kubernetes."""
 
     def add_header(text: str) -> None:
         if len(response.headers.getlist("warning")) < _MOST_WARNINGS:

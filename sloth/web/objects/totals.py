@@ -1,4 +1,4 @@
-"""Which pods belong to an object, and their sums: readiness, restarts, images, CPU and memory."""
+"""Finds the pods that belong to an object, and computes their totals: readiness, restarts, images, CPU and memory."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Totals(BaseModel):
 
 
 async def sum_pods(client: AsyncClient, item: Object) -> Totals:
-    """Sum up what the caller may read. Raises SlothError."""
+    """Compute the totals for those of the object's pods that the caller may read. Raises SlothError."""
     choice = _choose_pods(item)
     pods: list[Object] = []
     left_out = ""
@@ -101,7 +101,7 @@ def _choose_pods(item: Object) -> PodChoice | None:
 
 
 async def _read_pods(client: AsyncClient, item: Object, choice: PodChoice) -> tuple[list[Object], list[str] | None, str]:
-    """Return the pods, their names if the selectors also take others, and a sentence if there may be more."""
+    """Return the pods, their names if the selectors also match other pods, and a note if the list may be incomplete."""
     kind, meta = get_group_kind(item), item["metadata"]
     if kind == POD:
         return [item], None, ""

@@ -26,7 +26,7 @@ class Address(BaseModel):
 
 
 class Route(NamedTuple):
-    """A way to a Service, which is named `namespace/name`. `location` has host, port and path."""
+    """A route to a Service, which is named `namespace/name`. `location` holds the host, port and path."""
 
     service: str
     scheme: str
@@ -34,7 +34,7 @@ class Route(NamedTuple):
 
 
 def describe_addresses(routes: Iterable[Route]) -> list[Address]:
-    """Name each location once, with HTTPS if it has that. A path below another one is left out."""
+    """Return one address for each location, preferring HTTPS. A path below another listed path is left out."""
     schemes = {route.location: route.scheme for route in sorted(routes, key=lambda route: route.scheme)}
     addresses = []
     for location, scheme in sorted(schemes.items()):
@@ -45,7 +45,7 @@ def describe_addresses(routes: Iterable[Route]) -> list[Address]:
 
 
 def add_local_port(addresses: Iterable[Address], urls: Iterable[str]) -> list[Address]:
-    """Give the addresses the port of a verdict's `urls`, which a cluster on this computer needs."""
+    """Add the ports from a verdict's `urls` to the addresses. A cluster on this computer needs these ports."""
     ported = {re.sub(r":\d+(?=/|$)", "", url): url for url in urls}
     return [
         Address(text=ported[address.url].removeprefix("https://"), url=ported[address.url]) if address.url in ported else address
@@ -54,7 +54,7 @@ def add_local_port(addresses: Iterable[Address], urls: Iterable[str]) -> list[Ad
 
 
 def route_ingress(ingress: Object) -> Iterator[Route]:
-    """Yield its routes. A rule without a host answers at the controller's addresses."""
+    """Yield the routes of an Ingress. A rule without a host responds at the ingress controller's addresses."""
     spec, namespace = part(ingress, "spec"), ingress["metadata"]["namespace"]
     default: Map = {"backend": part(spec, "defaultBackend")}
     for rule in parts(spec, "rules") or [{}]:

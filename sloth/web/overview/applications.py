@@ -80,7 +80,7 @@ async def _try_list(client: AsyncClient, kind: Resource, namespace: str) -> list
 
 
 def group_workloads(objects: Mapping[str, Sequence[Object]]) -> list[Application]:
-    """Build the applications from lists of objects, by the full name of their kind."""
+    """Group workloads into applications. `objects` maps the full name of each kind to the objects of that kind."""
     published = _index_published(objects)
     members: dict[tuple[str, str], dict[owners.Key, Object]] = defaultdict(dict)
     routes: dict[owners.Key, list[Route]] = {}
@@ -127,7 +127,10 @@ def _describe_application(
 
 
 def rank_applications(found: Applications, problems: Iterable[Concern], verdicts: Iterable[Verdict] = ()) -> Applications:
-    """Give each its verdict or the tone of its problems, which its status may not know, and keep the first ones."""
+    """Sort and truncate the applications, after giving each application its verdict or the tone of its problems.
+
+    An application's own status may not reflect these problems.
+    """
     tones: dict[Reference | None, list[Tone]] = defaultdict(list)
     in_spec = {item.name: item.workloads[0] for item in found.items if item.is_in_spec}
     for problem in problems:

@@ -1,4 +1,4 @@
-"""Answers that are costly to get: each is loaded by one task at a time, and only while somebody asks."""
+"""Caches results that are expensive to load. Each result is loaded by one task at a time, and only on request."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ _KEPT = 120.0  # seconds; an older answer is not shown while the next is loaded
 
 @dataclass(frozen=True)
 class Answer(Generic[T]):
-    """A value or an error; neither while the first load runs."""
+    """The result of a load: a value or an error, or neither while the first load runs."""
 
     value: T | None = None
     error: SlothError | ManyErrors | None = None
 
     def unwrap(self) -> T:
-        """The value of a load that has ended. Raises its error."""
+        """Return the value of a finished load, or raise the load's error."""
         if self.error:
             raise self.error.with_traceback(None)
         assert self.value is not None  # noqa: S101
@@ -34,7 +34,7 @@ class Answer(Generic[T]):
 
 
 class Recent(Generic[T]):
-    """Values by key. The one that was not used for the longest time makes room."""
+    """A cache that creates values on first use, and evicts the least recently used value when full."""
 
     def __init__(self, create: Callable[[], T], most: int | None = None) -> None:
         self._create, self._most = create, most
@@ -50,7 +50,7 @@ class Recent(Generic[T]):
 
 
 class Cached(Generic[T]):
-    """One answer."""
+    """One cached result, which is reloaded in a background task."""
 
     def __init__(self) -> None:
         self._answer: Answer[T] = Answer()
@@ -64,14 +64,17 @@ class Cached(Generic[T]):
         return self._answer.error is not None
 
     def expire_on_change(self, version: object) -> None:
-        """Let the next `get` load it, after its rest, if what it depends on has changed."""
+        """Expire the result if `version` has changed, so that the next `get` after the cooldown reloads the result."""
         self._expired = self._expired or version != self._version
         self._version = version
 
     async def get(
         self, load: Callable[[], Awaitable[T]], *, age: float, patience: float | None, urgent: bool = False
     ) -> Answer[T]:
-        """Load it if it is older than `age` seconds, and wait for that up to `patience`; then the last answer stands."""
+        """Return the result, and reload it if it is older than `age` seconds.
+
+        If the load takes longer than `patience`, the previous result is returned.
+        """
         old = time.monotonic() - self._loaded
         if self.task is None and old >= max(0 if self._expired else age, 0 if urgent else self._rest):
             self._expired = False

@@ -1,4 +1,4 @@
-"""Something that is wrong, or will be, with its remedy."""
+"""Defines a concern: a current problem or a future risk that the overview shows, together with its fix."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class Concern(BaseModel):
 
 
 def identify_concern(concern: Concern) -> Acceptable | None:
-    """Return None for what cannot be accepted."""
+    """Return the identity under which a user can accept the concern, or None if the concern cannot be accepted."""
     if concern.severity != "warning":
         return None
     affected = [mention.subject for mention in concern.finding.affects] if concern.finding else []
@@ -60,7 +60,7 @@ def identify_concern(concern: Concern) -> Acceptable | None:
 
 
 def show_finding(rule: str, finding: Finding, key: Key | None = None, kind: str = "") -> Concern:
-    """Return a finding as a concern. `key` names its object."""
+    """Convert a finding to a concern. `key` identifies the affected object."""
     evidence = [fact for fact in finding.evidence if fact.source not in ("log", "env")]
     return Concern(
         rule=rule,
@@ -90,7 +90,7 @@ def kube_command(verb: str, key: Key, *more: str) -> str:
 
 
 def merge_alike(concerns: Iterable[Concern]) -> list[Concern]:
-    """The first of each rule and tone stands for the rest."""
+    """Merge concerns with the same rule and tone into the first such concern, which lists the other subjects."""
     merged: dict[tuple[str, str], Concern] = {}
     for each in concerns:
         first = merged.setdefault((each.rule, each.tone), each)

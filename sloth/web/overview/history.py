@@ -1,4 +1,4 @@
-"""CPU and memory of the last half hour, from the nodes' history and from when somebody has looked."""
+"""Keeps the CPU and memory usage of the last half hour, from the nodes' history and from samples taken while a page was open."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MOST_VALUES = 50_000  # of nodes and times together: a large cluster has a short
 
 
 class Reading(NamedTuple):
-    """Cores and bytes in use, and available; 0 if that is not known."""
+    """The used and the total cores and bytes. A value is 0 if it is unknown."""
 
     cpu: float
     memory: float
@@ -25,7 +25,7 @@ class Reading(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """`values` has the fields of a Reading for each of the names, which samples share."""
+    """The readings at one time. `values` holds the fields of a Reading for each entry of `names`, which samples share."""
 
     at: float
     names: Mapping[str, int]
@@ -47,7 +47,7 @@ class History:
         self.samples: deque[Sample] = deque()
 
     def add(self, source: Source, at: float, readings: Mapping[str, Reading]) -> None:
-        """Another source starts a new history: requests and usage are not one line."""
+        """Append a sample. A different source starts a new history, because requests and usage do not belong on one line."""
         if source != self.source:
             self.source = source
             self.samples.clear()
@@ -60,7 +60,7 @@ class History:
         self._trim()
 
     def fill(self, past: Mapping[str, NodeHistory]) -> None:
-        """Add what the nodes measured while nobody looked, at the times for which all of them have a sample."""
+        """Add the nodes' own samples for periods without live samples, at the times for which all nodes have a sample."""
         last = self.samples[-1]
         taken = [each.at for each in self.samples]
         for at in (last.at - ago for ago in range(_NODES_STEP, int(SPAN), _NODES_STEP)):
@@ -78,6 +78,6 @@ class History:
 
 
 def _find_value(node: NodeHistory | None, key: str, at: float) -> float:
-    """The last one before that time; -1 if there is a gap."""
+    """Return the node's last value before the time `at`, or -1 if the history has a gap there."""
     points = node.series[key].points if node and key in node.series else []
     return next((value for time, value in reversed(points) if at - 1.1 * _NODES_STEP < time <= at), -1)

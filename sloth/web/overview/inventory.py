@@ -1,4 +1,4 @@
-"""What the Kubernetes API shows one user of a cluster. Objects are reduced as they arrive."""
+"""Lists the cluster objects that one user can see through the Kubernetes API. Objects are trimmed as they arrive."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ LATELY = timedelta(days=1)
 
 @dataclass
 class Inventory:
-    """`namespace` is `*` for all. Pods count for their workload, or else for themselves. `unread`: kinds that RBAC hides."""
+    """The objects and pod counts that one user can see. `namespace` is `*` for all.
+
+    Pods count for their workload, or else for themselves. `unread` lists the kinds that RBAC hides.
+    """
 
     namespace: str
     now: datetime = field(default_factory=lambda: datetime.now(UTC))
@@ -57,7 +60,7 @@ class Inventory:
 
 
 async def take_inventory(client: AsyncClient, namespace: str) -> Inventory:
-    """Raises SlothError."""
+    """List and count the pods, nodes and workloads that the client may read. Raises SlothError."""
     found = Inventory(await choose_namespace(client, namespace))
     async for pod in read_allowed(client, "pods", found.namespace, found.unread):
         found.count_pod(pod)
@@ -68,7 +71,7 @@ async def take_inventory(client: AsyncClient, namespace: str) -> Inventory:
 
 
 def _shrink(item: Object) -> Object:
-    """Without the bulk that no rule reads."""
+    """Remove the bulky fields that no rule reads from the object."""
     for entry in item["metadata"].get("managedFields") or ():  # the judge reads their times
         entry.pop("fieldsV1", None)
     for holder, name in (("metadata", "annotations"), ("status", "images")):

@@ -1,4 +1,4 @@
-"""The state of nodes, and the risks that the Kubernetes API shows."""
+"""Finds node problems and future risks in the data of the Kubernetes API."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _ADD_NODES = RunOffer(label="Add a node", verb="nodes-add")
 
 
 def find_node_problems(found: Inventory) -> Iterator[Concern]:
-    """Yield the nodes that take no pods. They do not wait for the slower survey."""
+    """Yield a problem for each node that accepts no pods. These problems do not wait for the slower survey."""
     for node in found.objects["nodes"]:
         if finding := find_problem(node, found.now):
             if finding.code == "node-cordoned":
@@ -35,7 +35,7 @@ def find_node_problems(found: Inventory) -> Iterator[Concern]:
 
 
 def find_risks(found: Inventory) -> list[Concern]:
-    """What works now, and will not at the next drain, failure or peak."""
+    """Find what works now but will fail at the next drain, failure or load peak."""
     rules = (_check_capacity, _check_quotas, _check_memory_limits, _check_budgets)
     return merge_alike(concern for rule in rules for concern in rule(found))
 

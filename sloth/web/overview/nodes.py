@@ -1,4 +1,4 @@
-"""The nodes as Kubernetes and as their machines tell of them, and the mesh between them."""
+"""Describes the nodes from the data of Kubernetes and of their machines, and the mesh between the nodes."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Mesh(BaseModel):
 
 
 async def list_rows(sources: Sources) -> list[NodeRow]:
-    """From whichever of the two answers. Raises SlothError, ManyErrors."""
+    """Build the node table from the Kubernetes API and the SSH probe, whichever responds. Raises SlothError or ManyErrors."""
     api = await sources.read_inventory(patience=QUICK if sources.has_machines else None)
     below = await sources.peek_probe(urgent=bool(api.error))
     probe: Probe | None = below.value if below else None

@@ -1,4 +1,4 @@
-"""Problems and risks among what the nodes said over SSH."""
+"""Derives problems and risks from the facts that the nodes reported over SSH."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _EXPIRY = ("certificate-expiring", "certificate-expired")
 
 
 def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> tuple[list[Concern], list[Concern]]:
-    """Problems and risks, without what only follows from another problem, or what the API tells more recently."""
+    """Split the probe's findings into problems and risks.
+
+    Findings that only follow from another problem, or that the API reports more recently, are left out.
+    """
     names = {node.name for node in probe.nodes}
     silent = {node.name for node in probe.nodes if not node.answers}
     broken = any(each.severity == "critical" for each in probe.findings)
@@ -49,7 +52,7 @@ def is_stopped(probe: Probe) -> bool:
 
 
 def _convert(checks: list[Check], nodes: set[str]) -> list[Concern]:
-    """One for each area and remedy: all certificates of a cluster expire together."""
+    """Convert the checks to one concern for each area and fix, because all certificates of a cluster expire together."""
     merged: dict[tuple[str, str, str], Concern] = {}
     for check in checks:
         concern = Concern(

@@ -1,4 +1,4 @@
-"""Joins what the machines and the API tell of one fault, so that it counts as one problem."""
+"""Merges the reports of the machines and of the API about the same fault, so that the fault counts as one problem."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _list_next_steps(problem: Concern) -> list[str]:
 
 
 def _split_by_node(problem: Concern) -> list[Concern]:
-    """Give each node that is away its own problem, as `ask` does."""
+    """Give each stopped or unreachable node its own problem, as `ask` does."""
     if not problem.others or problem.code not in ("machine-down", "node-silent"):
         return [problem]
     return [

@@ -1,4 +1,4 @@
-"""Where the overview's data comes from, for one caller and cluster, and what is kept of it between requests."""
+"""Provides the overview's data for one caller and cluster, and caches the data between requests."""
 
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ class _Review:
 
 @dataclass
 class Caches:
-    """Probes are made with the server's keys, so one serves all who have the right. The rest is kept for each user."""
+    """The overview's caches. Probes use the server's keys, so all permitted users share one probe.
+
+    The rest is cached per user.
+    """
 
     probes: Recent[Cached[Probe]] = field(default_factory=lambda: Recent(Cached))
     answers: Recent[Cached[Any]] = field(default_factory=lambda: Recent(Cached))
@@ -79,7 +82,7 @@ class Caches:
 
 @dataclass(frozen=True)
 class Sources:
-    """The Kubernetes API as the caller, and the nodes over SSH if the caller may."""
+    """The data sources for one cluster: the Kubernetes API as the caller, and the nodes over SSH if the caller has permission."""
 
     server: Server
     caller: Caller
@@ -95,7 +98,7 @@ class Sources:
         return self.cluster.source == "record" or self.server.demo
 
     def follow(self, client: AsyncClient) -> AsyncClient:
-        """Return the caller's client with lists that follow watches, for what a page reads again and again."""
+        """Return the caller's client with lists that watches keep current, for data that a page reads repeatedly."""
         return self.caches.lists.attach(client, self.server.clusters, self.cluster.name, self.caller.actor)
 
     async def read_inventory(self, namespace: str = "", patience: float | None = QUICK) -> Answer[Inventory]:
@@ -137,7 +140,7 @@ class Sources:
         self.caches.answers.kept.pop((*self.key, "acceptances"), None)
 
     async def peek_probe(self, *, urgent: bool = False, is_outdated: bool = False) -> Answer[Probe] | None:
-        """The last probe, while the next may run. None if there is none for this caller.
+        """Return the last probe, while the next may be running, or None if this caller gets no probe.
 
         An `urgent` probe is repeated sooner. If the caller has seen that it `is_outdated`, this waits briefly for the next.
         """
@@ -148,7 +151,7 @@ class Sources:
         return await cached.get(self._probe, age=age, patience=QUICK if is_outdated else 0, urgent=urgent or is_outdated)
 
     async def await_probe(self) -> Probe:
-        """A recent probe. Raises SlothError, ManyErrors."""
+        """Return a recent probe, and wait for a new probe if necessary. Raises SlothError or ManyErrors."""
         if not self.has_machines:
             summary, hint = "sloth did not create this cluster, so it cannot reach its machines", "see its overview"
             raise Refusal(409, "web/no-record", summary, hint=hint)
@@ -158,7 +161,7 @@ class Sources:
         return (await self.caches.probes[self.cluster.name].get(self._probe, age=PROBE_AGE, patience=None)).unwrap()
 
     def complete_hint(self, hint: str) -> str:
-        """The command for this cluster. Only the owner has the server's folders."""
+        """Add the options for this cluster to a suggested command. Only the owner's command names the server's directories."""
         name = "NAME" if self.server.demo else self.cluster.name_in_source  # a real cluster may have the demo's name
         if self.cluster.source == "in-cluster":  # nobody's terminal knows it by that name
             return hint

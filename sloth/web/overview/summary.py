@@ -1,4 +1,4 @@
-"""Is it healthy, and what will go wrong."""
+"""Builds the overview's summary: whether the cluster is healthy, and which problems to expect."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class Overview(BaseModel):
 
 
 async def summarize(sources: Sources, namespace: str) -> Overview:
-    """Answers within seconds, whatever is down."""
+    """Build the overview of a cluster or namespace. Returns within seconds, even if parts of the cluster are down."""
     await sources.peek_probe()  # so that it runs meanwhile
     api = await sources.read_inventory(namespace)
     found, outage = api.value, bool(api.error and is_outage(api.error))

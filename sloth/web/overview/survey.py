@@ -1,4 +1,4 @@
-"""The problems that `ask` names for "what is wrong", as the overview's concerns."""
+"""Runs the diagnosis of `ask "what is wrong"`, and converts the problems to concerns for the overview."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _RULES = {
 
 @dataclass(frozen=True)
 class Survey:
-    """`unread`: kinds that RBAC hides. A kind that fails otherwise is a problem."""
+    """The problems that a survey found. `unread` lists the kinds that RBAC hides; a kind that fails otherwise is a problem."""
 
     problems: list[Concern]
     unread: list[str]
@@ -83,7 +83,7 @@ def _show_problem(cause: Cause, ages: Ages) -> Concern:
 
 
 def report_unread(what: str, why: str) -> Concern:
-    """Return the problem that something could not be read."""
+    """Return a concern which says that `what` could not be read."""
     summary = "they could not be checked"
     finding = Finding(code="not-read", severity=Severity.UNKNOWN, subject=what, summary=summary, evidence=quote("status", why))
     return show_finding("unread", finding)

@@ -1,4 +1,4 @@
-"""The time line of what changed, with the runs of this server."""
+"""Builds the timeline of a cluster's changes, including the runs of this server."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ _RUN_TONES: dict[str, Tone] = {"succeeded": "good", "running": "neutral", "faile
 
 
 async def list_changes(sources: Sources, namespace: str) -> list[Change]:
-    """While the API server is down the owner still gets what this machine knows. Raises SlothError, ManyErrors."""
+    """List the recent changes. While the API server is down, the owner still gets the changes that this machine knows of.
+
+    Raises SlothError or ManyErrors.
+    """
 
     async def load() -> list[Change]:
         found: list[Change] = []
@@ -42,7 +45,10 @@ async def list_changes(sources: Sources, namespace: str) -> list[Change]:
 
 
 def _read_runs(scope: Scope, store: RunStore) -> list[Change]:
-    """A run of the journal that began during one of the server is that run: the lock allows only one."""
+    """List the server's runs and the runs in the operation log.
+
+    A logged run that began during a server run is the same run, because the lock allows only one at a time.
+    """
     runs = store.list(scope.cluster.name)
     return [*map(_describe_run, runs), *read_journal(scope, [(each.started, each.ended) for each in runs])]
 

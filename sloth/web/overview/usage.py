@@ -48,7 +48,7 @@ class Usage(BaseModel):
 
 
 async def sample_usage(sources: Sources, namespace: str) -> History:
-    """Add a sample, if it is time for one. Raises SlothError, ManyErrors."""
+    """Return the usage history, after adding a sample if a sample is due. Raises SlothError or ManyErrors."""
     history = sources.caches.histories[*sources.key, namespace]
 
     async def load() -> History:
@@ -71,7 +71,7 @@ async def sample_usage(sources: Sources, namespace: str) -> History:
 
 
 def describe_usage(history: History, most_nodes: int) -> Usage:
-    """The total, and so many nodes."""
+    """Return the total usage, and the usage of the `most_nodes` busiest nodes."""
     samples = list(history.samples)
     latest = {name: each for name in samples[-1].names if name and (each := samples[-1].read(name))} if samples else {}
     busiest = sorted(latest, key=lambda name: -_rate_load(latest[name]))[:most_nodes]
@@ -101,7 +101,10 @@ def _build_series(name: str, readings: list[Reading | None]) -> Series:
 
 
 async def _read_metrics(sources: Sources, found: Inventory) -> dict[str, Reading]:
-    """Nothing without a metrics-server that answers, before its first measurement, or without the right."""
+    """Read the usage from metrics-server.
+
+    The result is empty if metrics-server does not respond or has not measured yet, or if the caller lacks permission.
+    """
     whole = found.namespace == EVERYWHERE
     path = f"{_METRICS}/nodes" if whole else f"{_METRICS}/namespaces/{quote(found.namespace, safe='')}/pods"
     async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:

@@ -27,5 +27,5 @@ async def read_verdicts(
 
 
 def complete_hints(verdict: Verdict, sources: Sources) -> Verdict:
-    """Make the next steps name the cluster."""
+    """Add the options for the cluster to the commands that the verdict suggests."""
     return replace(verdict, faults=[replace(fault, hint=sources.complete_hint(fault.hint)) for fault in verdict.faults])

@@ -1,4 +1,7 @@
-"""Lists that are read once and then follow a watch. Each belongs to one user, and is read with their rights."""
+"""Caches object lists that are read once and then kept current by a watch.
+
+Each list belongs to one user, and is read with that user's permissions.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ _KINDS = (
 
 
 class _WatchedList:
-    """One list. Its objects are compressed JSON: that is small, and each reader gets copies that it may change."""
+    """One watched list. Objects are stored as compressed JSON, which is small and gives each reader copies that it may change."""
 
     def __init__(self, clusters: ClusterManager, source: Source) -> None:
         self._clusters, self._source = clusters, source
@@ -70,7 +73,7 @@ class _WatchedList:
         await asyncio.sleep(RETRY)
 
     async def _list(self) -> str:
-        """Read all objects, and return their version; nothing if there are too many."""
+        """Read all objects, and return the list's resource version, or "" if there are too many objects."""
         source, version = self._source, ""
         async with self._clusters.open(source.cluster, source.actor) as client:
             timed = client.with_timeout(watching.LIST_PATIENCE)
@@ -84,7 +87,7 @@ class _WatchedList:
         return version
 
     async def _watch(self, version: str) -> str:
-        """Apply the changes of one round, and return the version that it has reached."""
+        """Apply the events of one watch request, and return the resource version that the watch has reached."""
         source, round_end = self._source, time.time() + watching.ROUND
         watch = Watch(source.resource, source.namespace, source.select)
         watch.version = version
@@ -129,7 +132,7 @@ class WatchedLists:
         return _WatchingClient(client, read)
 
     def forget(self, cluster: str, actor: Actor) -> None:
-        """End a user's watches, so that the next reader lists anew."""
+        """End a user's watches, so that the next reader lists the objects again."""
         for source in self._list_sources(cluster, actor):
             self._lists[source].task.cancel()
             self._lists[source].discard()
@@ -145,7 +148,10 @@ class WatchedLists:
 
 
 class _WatchingClient(AsyncClient):
-    """Takes whole lists from their watch while that is current. Everything else goes to the server, `page` too."""
+    """A client that serves complete lists from their watch while the watch is current.
+
+    All other requests, including `page`, go to the API server.
+    """
 
     def __init__(self, client: AsyncClient, read: Callable[[Resource, str, str], Awaitable[list[bytes] | None]]) -> None:
         vars(self).update(vars(client.part_of(client.plan)))  # on the same connections

@@ -1,4 +1,4 @@
-"""Accepting a warning of the overview or of the scan, and taking that back."""
+"""Routes that accept a warning of the overview or of the scan, and that withdraw an acceptance."""
 
 from __future__ import annotations
 

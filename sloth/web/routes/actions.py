@@ -1,4 +1,4 @@
-"""The page's buttons: which ones a user gets, their plans, and the approval of those."""
+"""Routes for the web UI's action buttons: list the permitted actions, plan an action, and approve the plan."""
 
 from __future__ import annotations
 

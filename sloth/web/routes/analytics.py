@@ -1,4 +1,7 @@
-"""Forecasts, anomalies, capacity, cost and suggestions. Nodes' history and the record's prices need `get health`."""
+"""Routes for forecasts, anomalies, capacity, cost and suggestions.
+
+The nodes' history and the state's prices need `get health`.
+"""
 
 from __future__ import annotations
 

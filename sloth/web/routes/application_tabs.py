@@ -1,4 +1,4 @@
-"""An application's graphs, variables and data. Changes are plans, which `POST …/actions/DIGEST/approve` carries out."""
+"""Routes for an application's graphs, variables and data. Changes are plans, which `POST …/actions/DIGEST/approve` applies."""
 
 from __future__ import annotations
 

@@ -125,7 +125,7 @@ async def plan_fix(request: Request, caller: CallerDep, scope: AskingScopeDep, w
 
 
 def _add_next_step(cause: Cause, report: Report) -> Cause:
-    """Say what kept a cause from being proved, and what to do without a plan."""
+    """Add advice to a cause: which missing checks kept the cause from being proved, and what to do without a plan."""
     sentences = [*(f"Not checked: {gap}." for gap in report.gaps), cause.advice]
     if cause.guess:
         sentences.append("If the guess is right, make that change yourself: edit the object's YAML, or the file that defines it.")

@@ -71,7 +71,7 @@ class AuditPage(Page[AuditEntry]):
 
 @dataclass(frozen=True)
 class AuditFilter:
-    """`search` looks for words in every column of the page except the time; the other texts must be equal."""
+    """Filters audit entries. `search` finds words in every column of the page except the time; other texts must match exactly."""
 
     search: _Text = ""
     by: _Text = ""
@@ -131,7 +131,7 @@ async def list_audit_entries(
 
 
 def _parse(entry: dict[str, Any]) -> AuditEntry | None:
-    """Return None for a line that somebody has edited, which `finding` reports."""
+    """Parse an audit entry. Return None for a line that somebody has edited, which `finding` reports."""
     action = f"{name_action(entry)} {entry.get('subresource') or ''}".strip()
     place = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
     try:
@@ -158,6 +158,6 @@ def _find_damage(folder: Path) -> str:
 
 @lru_cache(maxsize=1)
 def _verify(folder: Path, states: object) -> str:
-    """Every line is hashed, so the verdict is kept until one of the files changes."""
+    """Describe the first modified line of the log, if any. Every line is hashed, so the result is cached until a file changes."""
     finding = verify(folder).finding
     return f"{finding.file}, line {finding.line}: {finding.why}" if finding else ""

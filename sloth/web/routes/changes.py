@@ -1,4 +1,4 @@
-"""Apply, edit and undo. Each gives a plan first, which is then applied by its digest."""
+"""Routes for apply, edit and undo. Each operation returns a plan first, which is then applied by its digest."""
 
 from __future__ import annotations
 

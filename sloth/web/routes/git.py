@@ -1,4 +1,4 @@
-"""Drift, and changes as pull requests. Both use this machine's record, checkout and token, so they are the owner's."""
+"""Routes for drift and for pull requests. Both use this machine's state, checkout and token, so only the owner may use them."""
 
 from __future__ import annotations
 

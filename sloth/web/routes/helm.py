@@ -1,4 +1,7 @@
-"""Helm releases: list, history, values and rollback. They are Secrets, so all of it needs the right to list those."""
+"""Routes for Helm releases: list, history, values and rollback.
+
+Releases are Secrets, so all routes need permission to list Secrets.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a cluster has: kinds, namespaces, custom kinds and their operators. The informers of the tables live here, too."""
+"""Routes that list a cluster's kinds, namespaces, custom kinds and operators. The router also owns the tables' informers."""
 
 from __future__ import annotations
 

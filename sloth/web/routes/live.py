@@ -1,4 +1,4 @@
-"""One WebSocket for all live data of a tab, with one frame under way for each feed."""
+"""Serves all live data of a browser tab over one WebSocket. Each feed has at most one unacknowledged frame."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is known about one object beside its own fields: its state, events, logs and relatives."""
+"""Routes for the details of one object beyond its own fields: its health, events, logs and related objects."""
 
 from __future__ import annotations
 
@@ -130,7 +130,7 @@ async def read_object_logs(
 
 
 async def _close(batches: AsyncGenerator[list[Line], None]) -> None:
-    """A caller that leaves early leaves the generator unfinished."""
+    """Close the log generator, which stays unfinished if the caller disconnects early."""
     await batches.aclose()
 
 

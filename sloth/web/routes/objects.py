@@ -1,4 +1,4 @@
-"""Objects of every kind. They pass as Kubernetes sends them."""
+"""Routes that read and change objects of any kind. Objects are passed through as Kubernetes sends them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class Losses(BaseModel):
 
 
 def _respond(value: object, response: Response, status: int = 200) -> Response:
-    """Past pydantic, which would walk through every field. `response` has the warnings."""
+    """Build a JSON response without pydantic, which would walk through every field. `response` supplies the warning headers."""
     answer = Response(dumps(value), status, media_type=JSON)
     answer.raw_headers += response.raw_headers
     return answer

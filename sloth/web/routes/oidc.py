@@ -1,4 +1,4 @@
-"""The two stops of a browser on its way to the provider and back."""
+"""Defines the login redirect and the callback for OpenID Connect."""
 
 from __future__ import annotations
 
@@ -37,7 +37,10 @@ async def _keep_turns(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Semaphore
 
 
 async def _wait_for_turn(request: Request) -> AsyncIterator[None]:
-    """A provider that hangs must not occupy all of Starlette's 40 threads: they also identify every caller."""
+    """Limit concurrent requests to the provider.
+
+    A provider that hangs must not occupy all of Starlette's 40 threads, which also identify every caller.
+    """
     async with request.state.provider_turns:
         yield
 
@@ -95,7 +98,7 @@ def _get_provider(server: Server) -> Provider:
 
 
 def _show(failure: SlothError, server: Server) -> RedirectResponse:
-    """Hand the error to the log-in page. In a cookie, because in the address anybody could write advice in sloth's name."""
+    """Redirect to the login page with the error in a cookie. In the URL, anybody could write advice in sloth's name."""
     response = RedirectResponse(f"{server.base_path}/", 303)
     response.set_cookie("sloth-failure", quote(json.dumps(failure.as_dict()), safe=""), 60, **server.cookie_scope)
     return response

@@ -1,4 +1,4 @@
-"""What runs can be started for: backups, addons, versions and pools. Read from the record; no node is asked."""
+"""Routes that list the inputs for runs: backups, addons, versions and pools. The data comes from the state, not from nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The assistant's plans: list, show, approve, reject. Everybody has their own."""
+"""Routes that list, show, approve and reject the assistant's plans. Each user has separate plans."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the caller may do, so that pages offer only that."""
+"""Routes that report the caller's permissions, so that pages offer only permitted actions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The findings of `sloth scan`. The API is read as the caller; what is read on nodes needs `get health`."""
+"""Serves the findings of `sloth scan`. The API is read as the caller, and data from the nodes requires `get health`."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class MarkedReport(ScanReport):
 
 
 def identify_finding(finding: ScanFinding) -> Acceptable | None:
-    """Return None for what cannot be accepted on the page."""
+    """Return the identity under which a user can accept the finding in the web UI, or None if it cannot be accepted."""
     if finding.severity == "critical":
         return None
     return identify_warning(finding.check, finding.severity, [finding.subject], finding.detail, measured=False)

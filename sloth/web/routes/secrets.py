@@ -1,4 +1,4 @@
-"""One value of a Secret, so that showing it brings no other into a browser."""
+"""Serves a single value of a Secret, so that revealing one value does not send the other values to the browser."""
 
 from __future__ import annotations
 

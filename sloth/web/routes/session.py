@@ -98,7 +98,7 @@ async def get_me(server: ServerDep, caller: CallerDep) -> Me:
 
 
 def limit_attempts(request: Request) -> None:
-    """Raises Refusal (429)."""
+    """Count a login attempt from the client's address. Raises Refusal (429) if the rate limit is exceeded."""
     limit_rate(request, ATTEMPTS_OF_ADDRESS, "log-ins from", request.client.host if request.client else "")
 
 
@@ -108,7 +108,7 @@ def set_cookie(response: Response, server: Server, value: str) -> None:
 
 
 async def _log_in_user(credentials: Credentials, server: Server, request: Request, response: Response) -> None:
-    """Check a password and set the cookies. The user's earlier browsers count their attempts apart from strangers'."""
+    """Check a password and set the cookies. Attempts from browsers that the user has used before have a separate rate limit."""
     name = credentials.name.strip().lower()
     device_cookie = f"{server.cookie}-device"
     device = {"device_of": name}

@@ -1,4 +1,4 @@
-"""The spec of an existing cluster: its text, the check of an edit, and the plan."""
+"""Routes that edit the spec of an existing cluster: read the text, validate an edit, and plan the edit."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ from sloth.web.runs.store import Run
 
 
 async def _require_editor(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> None:
-    """Refuse reading, too: a spec names hosts and commands, and may have a secret that sloth does not recognize."""
+    """Require the permission to edit specs, even for reading.
+
+    A spec names hosts and commands, and may contain a secret that sloth does not recognize.
+    """
     if server.read_only:
         raise refuse_read_only()
     await authorize(server, caller, cluster.name, "create", "specs")

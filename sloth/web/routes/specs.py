@@ -1,4 +1,4 @@
-"""A new cluster: the form's choices, its spec, and the plan.
+"""Routes that create a cluster: the form's choices, the generated spec, and the plan.
 
 Every new spec sets fields that `spec_fields` keeps for the owner, beginning with its name. So only the owner may send
 YAML, ask a cloud or create; everybody else gets the text of the form's spec.

@@ -98,7 +98,7 @@ async def _run_terminal(socket: WebSocket, process: AsyncProcess, modes: dict[st
 
 @asynccontextmanager
 async def _report_end(socket: WebSocket) -> AsyncIterator[None]:
-    """Accept first and send errors as messages: a browser does not tell its page why a handshake failed."""
+    """Accept the WebSocket first and send errors as messages, because a browser does not tell a page why a handshake failed."""
     await socket.accept()
     with suppress(WebSocketDisconnect, RuntimeError):  # the tab is gone
         try:

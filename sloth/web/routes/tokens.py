@@ -1,4 +1,4 @@
-"""Tokens for programs, and addresses for more browsers of the owner. Plain functions: FastAPI runs them in threads."""
+"""Routes for API tokens, and for login URLs for more of the owner's browsers. FastAPI runs these plain functions in threads."""
 
 from __future__ import annotations
 
@@ -56,6 +56,6 @@ def create_ticket(server: ServerDep, caller: CallerDep) -> Ticket:
 
 
 def _refuse_token(caller: Caller) -> None:
-    """Else a token could outlive its expiry and its revocation."""
+    """Reject a caller that uses a token. Otherwise a token could create logins that outlive its expiry and revocation."""
     if caller.session.kind == "token":
         raise Refusal(403, "web/forbidden", "a token cannot create other log-ins", hint="log in with a browser")

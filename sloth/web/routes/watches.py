@@ -71,7 +71,7 @@ class _Wanted:
 
 
 async def _reserve_watch(request: Request, caller: CallerDep) -> AsyncIterator[AsyncExitStack]:
-    """Yield a stack that is closed after the response. Raises Refusal (429)."""
+    """Reserve one of the user's watches, and yield an exit stack that is closed after the response. Raises Refusal (429)."""
     watches: Counter[str] = request.state.watches
     if watches[caller.name] >= MOST_WATCHES:
         summary = f"you have {MOST_WATCHES} watches open"
@@ -113,7 +113,7 @@ async def _report_failure(stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
 
 
 async def _stream(client: AsyncClient, resource: Resource, namespace: str, wanted: _Wanted) -> AsyncGenerator[bytes, None]:
-    """The first block is a comment, sent when the cluster has accepted the request."""
+    """Yield a watch as server-sent events. The first block is a comment, sent once the cluster has accepted the request."""
     read_page = partial(_read_page, client, resource, namespace, wanted.select)
     clock, version, token = asyncio.get_running_loop().time, wanted.version, ""
     end, due, quiet = clock() + wanted.seconds, clock(), False

@@ -1,4 +1,4 @@
-"""Who may see and start runs, and a run with everything that is known of it."""
+"""Checks who may see and start runs, and reads a run with all its details."""
 
 from __future__ import annotations
 
@@ -37,28 +37,31 @@ class RunDetail(Run):
 
 
 async def authorize(server: Server, caller: Caller, cluster: str, verb: rights.Verb, subject: rights.Subject) -> None:
-    """The owner needs no client: their cluster may be down, or not exist yet. Raises SlothError."""
+    """Require the permission `verb` on `subject`. The owner needs no client, because the cluster may be down or not exist yet.
+
+    Raises SlothError.
+    """
     if not caller.actor.is_owner:
         async with server.clusters.open(cluster, caller.actor) as client:
             await rights.require(caller, client, verb, subject)
 
 
 def require_record(cluster: ClusterInfo) -> None:
-    """Raises Refusal (409)."""
+    """Raise Refusal (409) unless sloth created the cluster."""
     if cluster.source != "record":
         summary = f"{cluster.name} was not created by sloth, so sloth cannot operate its nodes"
         raise Refusal(409, "web/no-record", summary, hint="use the tool that created it")
 
 
 async def open_run(server: Server, caller: Caller, run: str) -> tuple[RunFolder, Start]:
-    """Raises SlothError, also if the caller may not read it."""
+    """Return the directory and the start data of a run. Raises SlothError, also if the caller may not read the run."""
     folder, start = await asyncio.to_thread(RunStore(server.folder).find, run)
     await authorize(server, caller, start.cluster, "get", "runs")
     return folder, start
 
 
 def read_detail(server: Server, folder: RunFolder, start: Start) -> RunDetail:
-    """Raises OSError."""
+    """Read a run with its request, plan, result and warnings. Raises OSError."""
     run = describe_run(folder, start)
     envelope = {} if run.state == "running" else folder.read_result()
     sequel = find_sequel(server, run, start)

@@ -1,4 +1,4 @@
-"""Runs in the audit log."""
+"""Writes the start, stop and end of runs to the audit log."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from sloth.web.runs.folder import RunFolder, Start
 
 
 def log_start(log: Path, run: str, start: Start) -> None:
-    """Raises StateError: what cannot be logged is not started."""
+    """Log the start of a run. Raises StateError, so that a run that cannot be logged is not started."""
     append_entry(log, {"event": "begin", "id": run, **_describe(run, start, start.request["verb"], start.by)})
 
 
 def log_stop(log: Path, run: str, start: Start, by: str) -> None:
-    """Raises StateError."""
+    """Log that the user `by` has stopped a run. Raises StateError."""
     append_entry(log, {"event": "call", "id": secrets.token_hex(6), **_describe(run, start, "stop", by), **describe_result()})
 
 
 def log_end(log: Path, folder: RunFolder, code: int) -> None:
-    """Raises StateError, OSError."""
+    """Log the result and the duration of a run. Raises StateError or OSError."""
     envelope = folder.read_result()
     word = next((each["code"] for each in envelope.get("errors", ())), "ok" if envelope else f"exit {code}")
     ms = round((datetime.now(UTC) - folder.read_start().at).total_seconds() * 1000)

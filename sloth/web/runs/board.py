@@ -1,4 +1,4 @@
-"""A run's events, folded into what its page shows: phases, nodes with their steps, and what holds them."""
+"""Aggregates a run's events for the run's page: the phases, the nodes with their steps, and the pods that block a drain."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _KEPT_NOTES = 50
 
 
 def parse_line(line: bytes) -> Event:
-    """A line that is no event, such as one of a traceback, becomes a note."""
+    """Parse a line of a run's output as an event. A line that is not an event, such as a traceback line, becomes a note."""
     try:
         return msgspec.json.decode(line, type=prepare(Event))
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -34,7 +34,7 @@ class _Node:
 
 
 class Board:
-    """Give it all events in order."""
+    """The progress of one run, built from all the run's events in order."""
 
     def __init__(self) -> None:
         self._progress = Progress()
@@ -78,7 +78,7 @@ class Board:
             self._notes.append({"kind": event.kind, "node": event.node, "text": event.title})
 
     def describe(self) -> dict[str, Any]:
-        """As JSON values."""
+        """Return the phases, nodes, blocking pods and notes as JSON values."""
         running = [{**_describe_phase(phase), "state": "working"} for phase in self._progress.list_shown()]
         nodes = [
             {"name": name, **vars(node), "waits": dict(node.waits)} for name, node in sorted(self._nodes.items(), key=_order)
@@ -87,7 +87,7 @@ class Board:
 
 
 def _order(item: tuple[str, _Node]) -> list[str]:
-    """work-2 before work-10."""
+    """Return a key that sorts node names naturally, such as work-2 before work-10."""
     return [part.zfill(9) if part.isdecimal() else part for part in re.split(r"([0-9]+)", item[0])]
 
 

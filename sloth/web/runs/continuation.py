@@ -35,7 +35,7 @@ class Sequel:
 
 
 def find_sequel(server: Server, run: Run, start: Start) -> Sequel:
-    """Look for later runs of this server, and for the result of a command in a terminal. Blocks."""
+    """Find out whether a later run of this server, or a command in a terminal, has continued or finished the run. Blocks."""
     if run.state not in ("failed", "stopped", "killed"):
         return Sequel(run.next)
     later = RunStore(server.folder).find_successor(run.id, start)

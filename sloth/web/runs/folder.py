@@ -21,7 +21,7 @@ _MOST_BYTES = 1 << 20  # of lines at a time
 
 
 class Start(msgspec.Struct, frozen=True, kw_only=True):
-    """What was started, by whom and on what grounds."""
+    """Describes the start of a run: the command, the user who started it, and the plan and confirmations that it rests on."""
 
     cluster: str
     title: str
@@ -46,7 +46,7 @@ class Start(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class End(msgspec.Struct, frozen=True):
-    """`exit` is negative if a signal ended the command."""
+    """The exit code and the end time of a run. `exit` is negative if a signal ended the command."""
 
     exit: int
     at: datetime
@@ -54,7 +54,7 @@ class End(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class RunFolder:
-    """Its methods raise OSError, also when the run was pruned meanwhile."""
+    """The directory of one run. The methods raise OSError, also if the run has been pruned in the meantime."""
 
     path: Path
 
@@ -64,7 +64,10 @@ class RunFolder:
 
     @property
     def draft(self) -> Path:
-        """The edited files that its plan reads. They have the spec's secrets, and are deleted when the command ends."""
+        """The path of the edited files that the plan reads.
+
+        They contain the spec's secrets, and are deleted when the command ends.
+        """
         return self.path / "draft.json"
 
     def read_start(self) -> Start:
@@ -83,14 +86,14 @@ class RunFolder:
         replace_file(self.path / "end.json", msgspec.json.encode(End(code, datetime.now(UTC))))
 
     def read_result(self) -> dict[str, Any]:
-        """The envelope that the command printed; empty if it printed none."""
+        """Return the JSON envelope that the command printed, or an empty dict if the command printed none."""
         try:
             return msgspec.json.decode((self.path / "result.json").read_bytes(), type=dict[str, Any])
         except (msgspec.DecodeError, UnicodeDecodeError, FileNotFoundError):
             return {}
 
     def read_lines(self, offset: int, limit: int) -> tuple[list[bytes], int]:
-        """Whole lines from that byte on, and the offset after them."""
+        """Return complete lines from the byte `offset` on, and the offset after these lines."""
         lines: list[bytes] = []
         size = 0
         with (self.path / "lines.jsonl").open("rb") as stream:
@@ -108,7 +111,10 @@ class RunFolder:
         return os.open(self.path / name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
 
     def is_running(self) -> bool:
-        """Whether a process of the run holds the lock. Unlike a pid, that is never another program, even after a reboot."""
+        """Return whether a process of the run holds the lock.
+
+        Unlike a PID, the lock never belongs to another program, even after a reboot.
+        """
         with (self.path / "lock").open("rb") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
@@ -121,7 +127,7 @@ class RunFolder:
         return (self.path / "stop").exists()
 
     def interrupt(self) -> None:
-        """Send Ctrl-C to its process group, as a terminal does. The number of a group is not reused while it has a member."""
+        """Send Ctrl-C to the run's process group, as a terminal does. A group's ID is not reused while the group has a member."""
         (self.path / "stop").touch(0o600)
         group = (self.path / "lock").read_text()
         if group and self.is_running():
@@ -129,7 +135,7 @@ class RunFolder:
                 os.killpg(int(group), signal.SIGINT)
 
     def read_next(self) -> str:
-        """The id of the run that its confirmation started."""
+        """Return the ID of the run that this run's confirmation started, or "" if there is none."""
         try:
             return (self.path / "next").read_text()
         except FileNotFoundError:

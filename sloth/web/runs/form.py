@@ -1,4 +1,7 @@
-"""The form for a new cluster: what it offers, and the spec of its fields. Functions block, and raise SlothError."""
+"""Provides the choices of the form for a new cluster, and turns the answers into a spec.
+
+Functions block, and raise SlothError.
+"""
 
 from __future__ import annotations
 
@@ -155,7 +158,7 @@ def read_prices(provider: str, location: str, size: str) -> Prices:
 
 
 def write_spec(form: ClusterForm) -> str:
-    """The text that `sloth init` would write for the form's answers."""
+    """Return the spec that `sloth init` would write for the form's answers."""
     chosen = {key: value for key, value in (("location", form.location), ("size", form.size)) if value}
     fields = {} if form.provider == DEFAULT_PROVIDER else {**_find_cloud(form.provider).example, **chosen}
     answers = Answers(

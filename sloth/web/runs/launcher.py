@@ -48,7 +48,10 @@ _UP = parse_request({"verb": "up"})
 
 
 class Launcher:
-    """Blocks: call it in a thread. Its methods raise SlothError. The caller has checked the user's rights."""
+    """Launches and controls runs. The methods block, so call them in a thread, and they raise SlothError.
+
+    The caller must have checked the user's permissions.
+    """
 
     def __init__(self, options: Options, store: RunStore) -> None:
         self._options, self.store = options, store
@@ -65,7 +68,7 @@ class Launcher:
         approved: Command | None = None,
         continues: str = "",
     ) -> Run:
-        """Start the verb's plan, or the verb itself if it has none.
+        """Start the plan of the request's command, or the command itself if it has no plan.
 
         `with_losses` lets it go on to its question. That is no consent: the confirmation still needs `lose_volumes`.
         `approved` is the command of a button's plan, which needs no further one. `continues` is as in `Start`.
@@ -112,7 +115,7 @@ class Launcher:
             return describe_run(folder, start)
 
     def start_new(self, text: str, by: str) -> Run:
-        """Start the plan of a new cluster. Its spec is saved when that is confirmed."""
+        """Start the plan of a new cluster. The spec is saved when the plan is confirmed."""
         name = check_spec(text).name
         file = choose_file(self._options, name)
         with self._prepare() as folder:
@@ -124,7 +127,7 @@ class Launcher:
             return self._spawn(folder, start, SpecPlace([str(folder.path / "sloth.yaml")], str(folder.path)))
 
     def start_edit(self, cluster: str, typed: FileText, by: str, *, by_owner: bool) -> Run:
-        """Start the plan of an edited spec. Its file is written when that is confirmed."""
+        """Start the plan of an edited spec. The spec file is written when the plan is confirmed."""
         source = self._choose_source(cluster, _UP)
         if not by_owner:  # a pull request uses the owner's token
             refuse_beside_git(source)
@@ -165,7 +168,7 @@ class Launcher:
         return started
 
     def stop(self, folder: RunFolder, start: Start, by: str) -> Run:
-        """Ctrl-C: the first lets the current steps finish, the second does not."""
+        """Send Ctrl-C to the run. The first Ctrl-C lets the current steps finish, and the second does not."""
         if not folder.is_running():
             raise Refusal(409, "web/run-state", "the run has ended already", hint="load it again")
         log_stop(data_root(self._options) / "audit", folder.id, start, by)
@@ -179,7 +182,7 @@ class Launcher:
         return open_source(self._options, cluster, request.operation.spec)
 
     def _add_plan(self, run: str, start: Start) -> str:
-        """Let a run wait for a confirmation, and return the digest. Any run can end at a question."""
+        """Store a plan by which the run can be confirmed, and return the digest. Any run can end at a question."""
         stored = StoredPlan(
             plan=Plan(digest="", cluster=start.cluster, title=start.title, lines=tuple(start.notes)),
             origin=Origin("record", start.cluster, identity=start.cluster),
@@ -221,7 +224,7 @@ class Launcher:
 
     @contextmanager
     def _prepare(self) -> Iterator[RunFolder]:
-        """Yield a folder for a new run, which is deleted unless it starts."""
+        """Yield a directory for a new run. The directory is deleted unless the run starts."""
         with self._lock, explain_write_errors(self.store.path):
             if self.store.prune() >= MOST_RUNNING:
                 raise Refusal(429, "web/rate-limit", f"{MOST_RUNNING} runs are at work", hint="wait for one of them to end")

@@ -1,4 +1,4 @@
-"""The spec of a new cluster: checked, and saved in a file that did not exist."""
+"""Validates the spec of a new cluster, and saves the spec in a new file."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from sloth.web.failures import Refusal
 
 
 def check_spec(text: str) -> ClusterSpec:
-    """Raises ConfigError with all problems."""
+    """Parse and validate the text of a spec. Raises ConfigError with all problems."""
     return load([DEFAULT_SPEC], texts={str(DEFAULT_SPEC): text.encode(errors="surrogatepass")}).spec
 
 
 def choose_file(options: Options, name: str) -> Path:
-    """NAME/sloth.yaml below the server's working directory. Raises Refusal if the cluster or the file exists."""
+    """Return the path NAME/sloth.yaml below the server's working directory. Raises Refusal if the cluster or the file exists."""
     file = Path.cwd() / name / DEFAULT_SPEC
     if name in known_clusters(options):
         raise Refusal(409, "web/cluster-exists", f"cluster {name} exists already", hint="choose another name")
@@ -30,7 +30,7 @@ def choose_file(options: Options, name: str) -> Path:
 
 
 def create_spec(options: Options, name: str, file: Path, text: bytes) -> None:
-    """Raises SlothError."""
+    """Write the spec of a new cluster to a new file. Raises SlothError."""
     choose_file(options, name)  # a cluster of that name may have been created since the plan
     try:
         file.parent.mkdir(exist_ok=True)

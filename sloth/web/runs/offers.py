@@ -1,4 +1,4 @@
-"""Backups, addons and versions of a cluster, as the commands list them. Functions block, and raise SlothError.
+"""Lists the backups, addons and versions of a cluster, as the commands do. Functions block, and raise SlothError.
 
 The commands' modules are imported late: they load the engine, which the first paint of `sloth ui` must not wait for.
 """
@@ -101,7 +101,7 @@ def _prefer_file(options: Options, cluster: str) -> Options:
 
 
 def read_backups(options: Options, cluster: str) -> tuple[list[StoredBackup], str, BackupSpec]:
-    """The backups, their place, and the spec's settings."""
+    """Return the backups, the backup location, and the spec's backup settings."""
     from sloth.operations.backup.action_list import list_backups
 
     loaded = choose_source(options, cluster, "optional").loaded
@@ -147,7 +147,7 @@ def read_upgrade(options: Options, cluster: str) -> UpgradeOffer:
 
 
 def _is_behind(asked: str, running: str) -> bool:
-    """A spec that names the next version is ahead of the cluster."""
+    """Return whether the spec names an older version than the cluster runs. A spec that names the next version is ahead."""
     return not allows(asked, running) and numbers(asked)[:3] < numbers(running)[:3]
 
 

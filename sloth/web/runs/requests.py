@@ -1,4 +1,4 @@
-"""The bodies that start runs, generated from the table of operations."""
+"""Generates the request bodies that start runs from the table of operations."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _APPROVE = Operation(
 
 
 def _convert_type(info: Type) -> Any:
-    """Express a type of the table, with its limits, for pydantic."""
+    """Convert a parameter type from the table of operations, with its limits, to a pydantic annotation."""
     if isinstance(info, ListType):
         items = list.__class_getitem__(_convert_type(info.item_type))
         return Annotated[items, Field(min_length=info.min_length, max_length=info.max_length)]
@@ -80,7 +80,7 @@ else:
 
 
 def parse_request(body: Mapping[str, Any]) -> Request:
-    """Read a body that was validated, now or when its run was stored."""
+    """Convert a request body to a `Request`. The body was validated either just now or when its run was stored."""
     given = dict(body)
     verb = given.pop("verb")
     operation = replace(_APPROVE, right=given["needs"]) if verb == _APPROVE.verb else OPERATIONS[verb]

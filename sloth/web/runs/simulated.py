@@ -1,4 +1,4 @@
-"""The runs of `sloth ui --demo`. They never read a spec, as a real cluster may have the demo's name."""
+"""Launches the simulated runs of `sloth ui --demo`. These runs never read a spec, as a real cluster may have the demo's name."""
 
 from __future__ import annotations
 

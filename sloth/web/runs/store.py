@@ -1,4 +1,4 @@
-"""All runs of a server's folder, and what their files say about them."""
+"""Lists and prunes the runs in a server's directory, and describes each run from its files."""
 
 from __future__ import annotations
 
@@ -49,17 +49,17 @@ class Run(BaseModel):
 
 
 class RunStore:
-    """Blocks on files: call it in a thread."""
+    """The stored runs of one server. The methods block on file access, so call them in a thread."""
 
     def __init__(self, server_folder: Path) -> None:
         self.path = server_folder / "runs"
 
     def create_folder(self) -> RunFolder:
-        """Raises OSError."""
+        """Create the directory for a new run. Raises OSError."""
         return RunFolder(private(self.path / f"{datetime.now(UTC):%Y%m%d-%H%M%S}-{secrets.token_hex(4)}"))
 
     def find(self, run: str) -> tuple[RunFolder, Start]:
-        """Raises Refusal (404)."""
+        """Return the directory and the start data of a run. Raises Refusal (404) if the run is not found."""
         if _ID.fullmatch(run):
             with suppress(OSError, msgspec.DecodeError):
                 return RunFolder(self.path / run), RunFolder(self.path / run).read_start()
@@ -88,7 +88,7 @@ class RunStore:
         return next(iter(succeeded or found), None)
 
     def read_all(self) -> Iterator[tuple[RunFolder, Start]]:
-        """Newest first. Folders that cannot be read are passed over."""
+        """Read the directory and the start data of all runs, newest first. Unreadable directories are skipped."""
         found = []
         for path in self.path.glob("*"):
             with suppress(Refusal):
@@ -115,7 +115,7 @@ def _name_work(start: Start) -> tuple[str, dict[str, Any]]:
 
 
 def describe_run(folder: RunFolder, start: Start) -> Run:
-    """Raises OSError."""
+    """Build the summary of a run from the run's files. Raises OSError."""
     running = folder.is_running()  # first: once that is false, the files are final
     end, envelope = (None, {}) if running else (folder.read_end(), folder.read_result())
     errors = envelope.get("errors", []) if running or envelope else [_explain_silence(folder, end).as_dict()]
@@ -149,7 +149,7 @@ def _judge(start: Start, errors: list[dict[str, Any]]) -> State:
 
 
 def _explain_silence(folder: RunFolder, end: End | None) -> SlothError:
-    """The error of a command that printed no result."""
+    """Return the error for a command that printed no result."""
     if end and folder.was_stopped:
         return Interrupted("run/interrupted", "stopped before it began to work", hint="continue the run")
     if end is None or end.exit < 0:

@@ -1,4 +1,4 @@
-"""`python -m sloth.web.runs.supervisor FOLDER LOCK COMMAND…`: runs a command and records how it ended, server or no server.
+"""Runs a command and records its exit, even without the server: `python -m sloth.web.runs.supervisor FOLDER LOCK COMMAND…`.
 
 LOCK is an inherited file descriptor with the run's flock. The process that the server started ends as soon as the command runs.
 """

@@ -1,4 +1,4 @@
-"""The names of a cluster's objects in memory, apart for each user. They are read only while that user searches."""
+"""Keeps the names of a cluster's objects in memory, separately for each user. Names are read only while that user searches."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class _Entry:
 
 
 class Index:
-    """What one user may list in one cluster. `unread` says what the last reading left out."""
+    """The names of the objects that one user may list in one cluster. `unread` says what the last load left out."""
 
     def __init__(self, open_client: Callable[[], AbstractAsyncContextManager[AsyncClient]]) -> None:
         self._open_client = open_client
@@ -59,7 +59,10 @@ class Index:
             await asyncio.wait([self.task], timeout=_FIRST_WAIT)
 
     async def find(self, client: AsyncClient, words: Sequence[str], limit: int) -> tuple[list[Resource], list[Match]]:
-        """Return the best kinds and objects. Rights that were last checked a while ago are checked again. Raises SlothError."""
+        """Return the best matching kinds and objects. Permissions that were checked a while ago are checked again.
+
+        Raises SlothError.
+        """
         kinds = find_kinds(dict.fromkeys(listing.resource for listing in self._entries), words)[:MOST_KINDS]
         found = {listing: entry.names.find(words, limit) for listing, entry in self._entries.items()}
         used = [listing for listing, matches in found.items() if matches or listing.resource in kinds]
@@ -105,7 +108,7 @@ class Index:
             del self._entries[gone]
 
     async def _read_one(self, client: AsyncClient, listing: Listing, unread: list[str]) -> bool:
-        """Return False if the user may not list it."""
+        """Read the names of one listing into the index. Return False if the user may not list these objects."""
         resource, started = listing.resource, time.monotonic()
         # Events and metrics only repeat the names of other objects.
         has_own_names = resource.full_name not in _EVENTS and resource.group != "metrics.k8s.io"

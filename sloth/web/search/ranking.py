@@ -1,4 +1,4 @@
-"""Which names match the typed words, and which come first."""
+"""Matches names against the words of a search, and ranks the matches."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _DERIVED = (
 
 @dataclass(frozen=True)
 class Match:
-    """`closeness` is 0 for the whole name, 1 for its beginning, 2 for a part of it, and 3 for the namespace."""
+    """An object that matches a search.
+
+    `closeness` is 0 for the whole name, 1 for its beginning, 2 for a part of the name, and 3 for the namespace.
+    """
 
     resource: Resource
     namespace: str
@@ -48,7 +51,7 @@ class Names:
         return len(self._keys)
 
     def find(self, words: Sequence[str], limit: int) -> list[Match]:
-        """Return the best of those that have every word. One of several words may name the kind instead."""
+        """Return the best names that contain every word. One of several words may name the kind instead."""
         wanted = [word for word in words if word not in self._aliases] or words
         found = self._keys
         for word in wanted:
@@ -76,7 +79,7 @@ def _list_by_closeness(pairs: Sequence[tuple[str, str]], words: Sequence[str]) -
 
 
 def split_words(text: str) -> list[str]:
-    """`shop/web` and `deploy/web` are two words each."""
+    """Split a search text into lower-case words. `shop/web` and `deploy/web` are two words each."""
     return list(dict.fromkeys(text.lower().replace("/", " ").split()))
 
 

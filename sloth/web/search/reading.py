@@ -41,7 +41,7 @@ class _Item(msgspec.Struct):
 
 
 class _Page(msgspec.Struct):
-    """Nothing else is decoded: an annotation can hold the values of a Secret."""
+    """A page of a list, with names only. Nothing else is decoded, because an annotation can hold the values of a Secret."""
 
     metadata: _Metadata = msgspec.field(default_factory=_Metadata)
     items: list[_Item] | None = None
@@ -68,13 +68,19 @@ async def read_keys(client: AsyncClient, listing: Listing) -> list[str]:
 
 
 async def may_list(client: AsyncClient, listing: Listing) -> bool:
-    """Asking first keeps refused lists out of the cluster's audit log. Raises SlothError."""
+    """Return whether the user may list these objects. Asking first keeps refused lists out of the cluster's audit log.
+
+    Raises SlothError.
+    """
     async with watching.limit_time(watching.PATIENCE):
         return await client.may("list", listing.resource, listing.namespace)
 
 
 async def find_confined(client: AsyncClient, kinds: Sequence[Resource], named: Collection[str]) -> tuple[list[Listing], int]:
-    """Find namespaces in which these kinds may be listed. Also return how many were not looked at. Raises SlothError."""
+    """Find the namespaces in which the user may list `kinds`, and count the namespaces that were not checked.
+
+    Raises SlothError.
+    """
     likely = [*named, *await find_own_namespaces(client)]
     listing = Listing(await client.resource("namespaces"))
     others = await read_keys(client, listing) if await may_list(client, listing) else []
@@ -91,7 +97,7 @@ async def find_confined(client: AsyncClient, kinds: Sequence[Resource], named: C
 
 
 def _covers(right: Right, kind: Resource) -> bool:
-    """Whether the rule is worth an access review. `pods.*` means the core group, too."""
+    """Return whether the rule may allow listing `kind`, and so is worth an access review. `pods.*` also means the core group."""
     if right.names or {"list", "*"}.isdisjoint(right.verbs):
         return False
     return any(fnmatchcase(name, pattern) for pattern in right.kinds for name in (kind.full_name, f"{kind.plural}."))

@@ -1,4 +1,4 @@
-"""Ports of this machine that lead into pods, for as long as the server runs."""
+"""Forwards ports of this machine to pods, for as long as the server runs."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Forwards:
         return [forward for (name, _), (forward, _) in self._open.items() if name == cluster]
 
     async def open(self, cluster: str, lent: AbstractAsyncContextManager[AsyncClient], target: Target, host: str) -> Forward:
-        """Listen at a free port. `host` is the UI's name in the browser. Raises SlothError."""
+        """Forward a free local port to the target. `host` is the UI's host name in the browser. Raises SlothError."""
         if len(self._open) >= MOST_FORWARDS:
             raise Refusal(429, "web/rate-limit", f"{MOST_FORWARDS} ports are forwarded already", hint="close one of them")
         address = _choose_address(host, target)
@@ -68,7 +68,7 @@ class Forwards:
         return forward
 
     async def close(self, cluster: str, forward: str) -> None:
-        """Stop listening, and end its connections. Raises Refusal (404)."""
+        """Close a forwarded port and its connections. Raises Refusal (404) if the forward is not open."""
         if (cluster, forward) not in self._open:
             raise Refusal(404, "web/no-forward", "this forwarded port is not open", hint="list the forwarded ports again")
         await self._open.pop((cluster, forward))[1].aclose()

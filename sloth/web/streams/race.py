@@ -1,4 +1,4 @@
-"""The directions of a stream end together."""
+"""Runs the directions of a stream concurrently, so that all directions end together."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 
 async def race(*works: Coroutine[Any, Any, None]) -> None:
-    """Run them until the first one ends, and raise what it raised."""
+    """Run the coroutines until the first one ends, cancel the others, and raise the first one's exception, if any."""
     tasks = [asyncio.create_task(work) for work in works]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

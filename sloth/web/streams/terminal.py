@@ -39,7 +39,7 @@ class _Control(msgspec.Struct):
 
 
 class Terminal:
-    """Carries both directions. `window` 0: only TCP holds the output back."""
+    """Relays input and output between a WebSocket and a process. With a `window` of 0, only TCP slows the output."""
 
     def __init__(self, socket: WebSocket, process: AsyncProcess, window: int) -> None:
         self._socket, self._process, self._window = socket, process, window
@@ -47,7 +47,7 @@ class Terminal:
         self._undrawn, self._drawn = 0, asyncio.Event()
 
     async def run(self) -> int:
-        """Return the exit code. Raises SlothError, WebSocketDisconnect."""
+        """Relay data until the process ends, and return the exit code. Raises SlothError or WebSocketDisconnect."""
         await race(self._send_output(), self._receive(), self._write_input())
         return await self._process.wait()
 

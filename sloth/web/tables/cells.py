@@ -1,4 +1,4 @@
-"""The columns of the common kinds, as `kubectl get` has them. Times stay times, so that the page can count them up."""
+"""Defines the columns of the common kinds, as in `kubectl get`. Times stay timestamps, so that the page can update the ages."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Field(NamedTuple):
 
 
 def read_time(value: object) -> int | None:
-    """Seconds since 1970."""
+    """Convert a timestamp to Unix seconds, or return None if the value is not a timestamp."""
     found = when(value)
     return int(found.timestamp()) if found else None
 
@@ -75,7 +75,10 @@ def _list_ports(service: Map) -> str:
 
 
 def _name_subject(event: Map) -> str:
-    """The page links it. Custom kinds have their group, as several are called Node, Service or Cluster."""
+    """Return the event's object as `kind/name`, which the page turns into a link.
+
+    Custom kinds include their group, because several are called Node, Service or Cluster.
+    """
     about = part(event, "involvedObject")
     group = text(about, "apiVersion").rpartition("/")[0]
     return f"{text(about, 'kind').lower()}{f'.{group}' if '.' in group else ''}/{text(about, 'name')}"

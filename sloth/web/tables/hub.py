@@ -1,4 +1,4 @@
-"""One informer for each cluster, kind, namespace, selector and actor. A user's tabs share it; nobody else does."""
+"""Runs one informer for each cluster, kind, namespace, selector and actor. Only the tabs of one user share an informer."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MOST_INFORMERS = 16  # for each user
 
 
 class Source(NamedTuple):
-    """What an informer reads, and as whom."""
+    """Identifies the objects that an informer reads, and the actor whose permissions it uses."""
 
     cluster: str
     resource: Resource
@@ -48,7 +48,7 @@ class Hub:
 
     @contextmanager
     def read(self, source: Source, follow: FollowLists) -> Iterator[Reader]:
-        """Lend a reader of these rows. Raises Refusal (429)."""
+        """Yield a reader for the rows of `source`, and start an informer if necessary. Raises Refusal (429)."""
         running = self._running.get(source)
         if running is None or running.informer.failure:
             running = self._start(source, follow)

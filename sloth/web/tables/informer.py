@@ -1,4 +1,4 @@
-"""An informer that keeps rows. `sloth.kube.AsyncInformer` keeps whole objects, which for pods is a hundred times as much."""
+"""An informer that stores table rows. `sloth.kube.AsyncInformer` stores whole objects, which for pods are 100 times as large."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class RowInformer:
         self.failure: Exception | None = None  # what ended it
 
     async def run(self) -> None:
-        """Keep the rows current, until a failure that waiting cannot mend."""
+        """Keep the rows current, until a failure occurs that waiting cannot fix."""
         crashes = asyncio.create_task(self._follow_crashes())
         try:
             while True:
@@ -70,7 +70,10 @@ class RowInformer:
             crashes.cancel()
 
     async def _follow_crashes(self) -> None:
-        """Keep the state between two crashes current. No event ends it, and the status of a workload does not have it."""
+        """Periodically refresh the state of pods that are between two crashes.
+
+        No event ends that state, and a workload's status does not show it.
+        """
         while True:
             began = time.monotonic()
             for pod in list(self._restarting_pods.values()):
@@ -134,7 +137,7 @@ class RowInformer:
         self._wake_readers()
 
     async def _watch(self, client: AsyncClient) -> bool:
-        """Return False if this kind cannot be watched, or not by this user."""
+        """Apply the events of one watch request. Return False if this kind cannot be watched, or not by this user."""
         watch, columns = Watch(self._resource, self._namespace, self._select), self.layout.columns
         watch.version = self._version
         try:
@@ -188,7 +191,7 @@ class RowInformer:
 
 
 class Reader:
-    """What one tab has, and which of it is out of date. It queues no changes, so a tab may be as slow as it likes."""
+    """Tracks the rows that one tab has, and which rows are outdated. No changes are queued, so a tab may be arbitrarily slow."""
 
     def __init__(self, informer: RowInformer) -> None:
         self._informer = informer
@@ -201,7 +204,7 @@ class Reader:
 
     @property
     def is_behind(self) -> bool:
-        """Whether a whole frame is waiting."""
+        """Whether enough outdated rows are waiting to fill a frame."""
         return len(self._stale) >= FRAME_ROWS
 
     def mark(self, key: str) -> None:
@@ -212,7 +215,7 @@ class Reader:
             self._stale.pop(key, None)  # it came and went unseen
 
     def make_frame(self) -> dict[str, Any]:
-        """Return what the tab lacks; nothing if it is current. Raises what ended the informer."""
+        """Return a frame with the changes that the tab lacks, which may be empty. Raises the error that ended the informer."""
         informer, frame = self._informer, dict[str, Any]()
         if informer.failure:
             raise informer.failure

@@ -1,4 +1,4 @@
-"""From answers of the API server to rows. Kinds without columns of our own get the server's: those of `kubectl get`.
+"""Converts responses of the API server to rows. Kinds without columns in sloth get the server's columns, as in `kubectl get`.
 
 Format: kubernetes.io, "Kubernetes API Concepts", receiving resources as Tables.
 """
@@ -33,7 +33,7 @@ _FORMS: dict[str, Form] = {"integer": "number", "number": "number", "date": "tim
 
 
 class Column(msgspec.Struct, frozen=True):
-    """`at` is the position of its cell in a row."""
+    """A table column. `at` is the position of the column's cell in a row."""
 
     title: str
     at: int
@@ -67,7 +67,7 @@ class _Pod(TypedDict, total=False):
 
 
 class _PodList(TypedDict, total=False):
-    """What rows need of pods. Skipping the rest makes a long list several times quicker."""
+    """A list of pods with only the fields that rows need. Skipping the rest makes a long list several times faster."""
 
     apiVersion: str
     kind: str
@@ -80,7 +80,7 @@ _WHOLE = msgspec.json.Decoder(dict[str, Any])
 
 
 class Layout:
-    """The columns of one kind, the first of which links to the object, and how to ask for its rows."""
+    """The columns of one kind, and the request options that fetch the kind's rows. The first column links to the object."""
 
     def __init__(self, resource: Resource) -> None:
         self._resource = resource
@@ -94,7 +94,7 @@ class Layout:
         self.columns = self._arrange([Column(each.title, _OWN + at, each.form) for at, each in enumerate(self._fields or ())])
 
     def read(self, document: Object) -> Iterator[tuple[str, Row]]:
-        """Yield key and row of an object, or of all that a Table has. A Table's own columns become `columns`."""
+        """Yield the key and row of an object, or of each object in a Table. A Table's own columns replace `columns`."""
         if document.get("kind") != "Table" or not str(document.get("apiVersion")).startswith("meta.k8s.io/"):
             yield key_of(document), _make_row(document, [each.read(document) for each in self._fields or ()])
             return
@@ -129,7 +129,7 @@ def is_restarting(row: Row) -> bool:
 
 
 def mark_restarting(row: Row) -> Row:
-    """Return the row of a workload whose pod is between two crashes. A fault that it knows itself stays."""
+    """Mark the row of a workload whose pod is between two crashes as restarting. A row that already shows a fault is kept."""
     return (*row[:_TONE], "warning", RESTARTING, *row[_LABELS:]) if row[_TONE] == "good" else row
 
 
@@ -157,7 +157,7 @@ def _shorten(cell: Cell, longest: int = LONGEST_CELL) -> Cell:
 
 
 def _convert(value: Any, form: Form) -> Cell:
-    """The server sends dates as ages such as `3h5m`, which would stand still."""
+    """Convert a cell of the server's table. The server sends dates as ages such as `3h5m`, which the page could not update."""
     if form == "time" and isinstance(value, str):
         if re.fullmatch(r"(\d+[smhdy])+", value):
             return int(time.time()) - sum(int(count) * _UNITS[unit] for count, unit in re.findall(r"(\d+)(\w)", value))

@@ -1,4 +1,7 @@
-"""CPU and memory for the table of pods. The metrics API cannot be watched, so the page asks for them apart from its rows."""
+"""Reads CPU and memory usage for the table of pods.
+
+The metrics API cannot be watched, so the page requests the usage separately.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ class PodUsage(BaseModel):
 
 
 async def read_pod_usage(client: AsyncClient, namespaces: Sequence[str]) -> PodUsage:
-    """Raises ConnectError."""
+    """Read the current usage of the pods in these namespaces from metrics-server. Raises ConnectError."""
     measured: list[Object] = []
     missing = ""
     for namespace in namespaces:

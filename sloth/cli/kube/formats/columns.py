@@ -1,4 +1,4 @@
-"""Columns of one's own: `NAME:.metadata.name,IMAGES:.spec.containers[*].image` (kubectl reference, custom columns)."""
+"""Implements kubectl's custom columns, such as `NAME:.metadata.name,IMAGES:.spec.containers[*].image`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.kube.workloads.jsonpath_walk import walk
 
 
 def columns(text: str) -> list[tuple[str, tuple[Part, ...]]]:
-    """Titles and their paths, from `TITLE:PATH,…`. Raises UsageError."""
+    """Parse `TITLE:PATH,…` into titles and their paths. Raises UsageError."""
     found = []
     for each in _split(text):
         title, colon, path = each.partition(":")
@@ -26,12 +26,12 @@ def columns(text: str) -> list[tuple[str, tuple[Part, ...]]]:
 
 
 def _split(text: str) -> list[str]:
-    """At commas that are not inside brackets."""
+    """Split `text` at the commas that are not inside brackets."""
     return [each for each in re.split(r",(?![^\[\]]*\])", text) if each]
 
 
 def of_file(text: str) -> list[tuple[str, tuple[Part, ...]]]:
-    """The same from a file of two lines: titles, and paths below them. Raises UsageError."""
+    """Parse titles and paths from a file of two lines: the titles, and the paths below them. Raises UsageError."""
     lines = [line.split() for line in text.splitlines() if line.strip()]
     if len(lines) != 2 or len(lines[0]) != len(lines[1]):
         raise UsageError(
@@ -43,30 +43,30 @@ def of_file(text: str) -> list[tuple[str, tuple[Part, ...]]]:
 
 
 def table(chosen: Sequence[tuple[str, tuple[Part, ...]]], items: Sequence[Object], *, head: bool = True) -> str:
-    """The objects in these columns. Raises UsageError."""
+    """Format the objects as a table with the `chosen` columns. Raises UsageError."""
     rows = [titles(chosen)] if head else []
     rows += [row(chosen, item) for item in items]
     return aligned(rows) if rows else ""
 
 
 def titles(chosen: Sequence[tuple[str, tuple[Part, ...]]]) -> list[str]:
-    """The first line."""
+    """Return the cells of the header row."""
     return [title for title, _ in chosen]
 
 
 def row(chosen: Sequence[tuple[str, tuple[Part, ...]]], item: Object) -> list[str]:
-    """The line of one object. Raises UsageError."""
+    """Return the cells of one object's row. Raises UsageError."""
     return [cell(path, item) for _, path in chosen]
 
 
 def cell(path: Sequence[Part], item: Object) -> str:
-    """What is there, several joined by commas; `<none>` for nothing."""
+    """Return the object's values at `path`, joined by commas, or `<none>` if there is no value."""
     values = [value for part in path if isinstance(part, tuple) for value in walk(part, [item])]
     return clean(",".join(_go(value) for value in values) if values else "<none>")
 
 
 def _go(value: Any) -> str:
-    """As Go prints any value: `map[a:1 b:2]`, `[x y]`."""
+    """Format a value as Go prints it: `map[a:1 b:2]`, `[x y]`."""
     if isinstance(value, dict):
         return f"map[{' '.join(f'{key}:{_go(value[key])}' for key in sorted(value))}]"
     if isinstance(value, list):

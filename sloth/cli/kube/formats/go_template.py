@@ -1,4 +1,4 @@
-"""Objects through a template of Go's text/template, as `kubectl get -o go-template` prints them.
+"""Renders objects with a Go text/template, as `kubectl get -o go-template` does.
 
 A field that is missing is printed as `<no value>`. kubectl adds the functions `exists` and `base64decode` (cli-runtime:
 pkg/printers/template.go).
@@ -30,7 +30,7 @@ class _Continue(Exception):
 
 
 def render(template: Sequence[Any], item: Mapping[str, Any], *, strict: bool = False) -> str:
-    """The text of a parsed template for one object. `strict`: a missing field is an error. Raises UsageError."""
+    """Render a parsed template for one object. With `strict`, a missing field is an error. Raises UsageError."""
     run = _Run(item, strict)
     try:
         run.body(template, item)
@@ -40,7 +40,7 @@ def render(template: Sequence[Any], item: Mapping[str, Any], *, strict: bool = F
 
 
 class _Run:
-    """One pass: the variables that are known, innermost last, and what was written."""
+    """Evaluates a template once. Holds the variable scopes, innermost last, and the output so far."""
 
     def __init__(self, root: Any, strict: bool) -> None:
         self.strict = strict
@@ -48,7 +48,7 @@ class _Run:
         self.written: list[str] = []
 
     def body(self, nodes: Sequence[Any], dot: Any) -> None:
-        """Carry out nodes with this value of `.`, in a scope of their own."""
+        """Evaluate `nodes` in their own scope, with `dot` as the value of `.`."""
         self.scopes.append({})
         try:
             for node in nodes:
@@ -65,7 +65,7 @@ class _Run:
             self.scopes.pop()
 
     def block(self, node: Block, dot: Any) -> None:
-        """`if`, `with` or `range`."""
+        """Evaluate an `if`, `with` or `range` block."""
         self.scopes.append({})
         try:
             if node.word == "range":
@@ -78,7 +78,7 @@ class _Run:
             self.scopes.pop()
 
     def loop(self, node: Block, dot: Any) -> None:
-        """Each item of a list, each value of a map in the order of its keys."""
+        """Evaluate a `range` block for each item of a list, or for each value of a map in the order of its keys."""
         names = node.pipeline.variables
         pairs = list(_pairs(self.pipeline(Pipeline(node.pipeline.commands), dot)))
         for key, value in pairs:
@@ -93,7 +93,7 @@ class _Run:
             self.body(node.other, dot)
 
     def pipeline(self, node: Pipeline, dot: Any) -> Any:
-        """Its value, which goes into its variable too."""
+        """Return the value of a pipeline, and assign the value to the pipeline's variables."""
         value: Any = None
         for at, command in enumerate(node.commands):
             value = self.call(command, dot, (value,) if at else ())
@@ -186,7 +186,7 @@ def shown(value: Any) -> str:
 
 
 def _float(value: float) -> str:
-    """The shortest text that is this number, with an exponent from 1e+06 up and below 1e-04 (strconv: %g)."""
+    """Format a float as its shortest exact text, with an exponent from 1e+06 up and below 1e-04 (strconv: %g)."""
     number = Decimal(repr(value)).normalize()
     sign, digits, exponent = number.as_tuple()
     scale = len(digits) - 1 + int(exponent)
@@ -198,7 +198,7 @@ def _float(value: float) -> str:
 
 
 def _print(*values: Any) -> str:
-    """fmt.Sprint: a space between two values of which none is a text."""
+    """Join values like fmt.Sprint, with a space between two values if neither is a string."""
     found = ""
     for at, value in enumerate(values):
         found += " " if at and not isinstance(value, str) and not isinstance(values[at - 1], str) else ""
@@ -273,7 +273,7 @@ def _exists(value: Any, *keys: Any) -> bool:
 
 
 def _same(one: Any, other: Any) -> bool:
-    """`eq`: of values of different types it is an error, except with nothing."""
+    """Compare two values like Go's `eq`. Values of different types are an error, unless one of them is nil."""
     if one is not None and other is not None and type(one) is not type(other):
         raise wrong("incompatible types for comparison", detail=f"{_TYPES.get(type(one))} and {_TYPES.get(type(other))}")
     return bool(one == other)

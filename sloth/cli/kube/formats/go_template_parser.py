@@ -32,7 +32,7 @@ class Literal:
 
 @dataclass(frozen=True)
 class Path:
-    """Fields below a value: of `.` if there is none; `$name` is a variable, and so is `$`."""
+    """A chain of fields below `base`. An empty `base` means `.`, and `$name` and `$` are variables."""
 
     base: Any
     fields: tuple[str, ...]
@@ -48,7 +48,7 @@ class Call:
 
 @dataclass(frozen=True)
 class Pipeline:
-    """Commands, each getting the result of the one before as its last argument; the result may go into variables."""
+    """A sequence of commands, each of which gets the previous result as its last argument. The result may go into variables."""
 
     commands: tuple[Any, ...]
     variables: tuple[str, ...] = ()
@@ -57,7 +57,7 @@ class Pipeline:
 
 @dataclass
 class Block:
-    """`if`, `with` or `range`: what is done, and what else."""
+    """An `if`, `with` or `range` block, with its body and its `else` branch."""
 
     word: str
     pipeline: Pipeline
@@ -66,12 +66,12 @@ class Block:
 
 
 def wrong(text: str, detail: str = "") -> UsageError:
-    """The failure of any template."""
+    """Return the UsageError for an invalid or failing template."""
     return UsageError("kube/template", text, detail=detail, hint="sloth kube get pods -o go-template='{{len .items}}'")
 
 
 def parse(text: str) -> list[Any]:
-    """Texts, pipelines and blocks, in their order. Raises UsageError."""
+    """Parse a template into a list of texts, pipelines and blocks. Raises UsageError."""
     try:
         body, end = _body(_pieces(text))
     except RecursionError:
@@ -82,7 +82,10 @@ def parse(text: str) -> list[Any]:
 
 
 def _pieces(text: str) -> Iterator[tuple[bool, str]]:
-    """Texts and the insides of actions; a `-` at an action has taken the white space beside it."""
+    """Yield each text and each action's content, with whether it is an action.
+
+    A `-` in an action trims the adjacent whitespace.
+    """
     at, trim = 0, False
     for found in _ACTION.finditer(text):
         before = text[at : found.start()]
@@ -98,7 +101,7 @@ def _pieces(text: str) -> Iterator[tuple[bool, str]]:
 
 
 def _body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
-    """All up to `end` or `else`, and which of them it was."""
+    """Parse the nodes up to `end` or `else`. Return the nodes and the action that ended them."""
     found: list[Any] = []
     for action, text in pieces:
         word, rest = _keyword(text)
@@ -118,7 +121,7 @@ def _body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
 
 
 def _keyword(text: str) -> tuple[str, str]:
-    """The first word of an action, and the rest. No blank is needed between them: `range.items`, `if(eq .a 1)`."""
+    """Split an action into its first word and the rest. No space is needed between them: `range.items`, `if(eq .a 1)`."""
     word = re.split(r"\W", text, maxsplit=1)[0]
     return word, text.removeprefix(word).strip()
 
@@ -138,7 +141,7 @@ def _block(word: str, text: str, pieces: Iterator[tuple[bool, str]]) -> Block:
 
 
 class _Tokens:
-    """The inside of an action."""
+    """Tokenizes and parses the content of one action."""
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -154,7 +157,7 @@ class _Tokens:
         self.found.reverse()
 
     def pipeline(self, end: str = "") -> Pipeline:
-        """Up to the end, or to a closing parenthesis."""
+        """Parse a pipeline up to the end of the action, or up to a closing parenthesis."""
         variables, declared = self._variables()
         commands = [self._command(end)]
         while self.found and self.found[-1][1] == "|":
@@ -167,7 +170,7 @@ class _Tokens:
         return Pipeline(tuple(commands), variables, declared)
 
     def _variables(self) -> tuple[tuple[str, ...], bool]:
-        """`$x :=`, `$i, $x :=` or `$x =` at the beginning."""
+        """Parse a leading `$x :=`, `$i, $x :=` or `$x =`. Return the names, and whether they are newly declared."""
         words = [word for _, word, _ in reversed(self.found[-4:])]
         for size, names in ((1, words[:1]), (3, words[:3:2])):
             sign = words[size] if len(words) > size else ""
@@ -217,7 +220,7 @@ def _constant(kind: str, word: str) -> Any:
 
 
 def unescaped(text: str) -> str:
-    """A string literal of Go."""
+    """Decode the escape sequences in a Go string literal."""
 
     def one(found: re.Match[str]) -> str:
         word = found[1]

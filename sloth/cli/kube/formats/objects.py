@@ -1,4 +1,4 @@
-"""Whole objects as text: JSON and YAML. Pure functions."""
+"""Formats Kubernetes objects as JSON or YAML, with pure functions."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from sloth.kube.wire import Object
 
 
 def documents(items: Sequence[Object], form: str, *, single: bool) -> str:
-    """One object, or a List of several, as `json` or `yaml`."""
+    """Format one object, or a List of several objects, as `json` or `yaml`."""
     if form == "json":
         return json.dumps(as_document(items, single=single), indent=4, ensure_ascii=False)
     return yaml_text(as_document(items, single=single), width=1000)
 
 
 def as_document(items: Sequence[Object], *, single: bool) -> Object:
-    """The one object that was named, else a List of all."""
+    """Return the object itself if a single object was named, or else a List of all objects."""
     if single and len(items) == 1:
         return items[0]
     return {"apiVersion": "v1", "kind": "List", "items": list(items), "metadata": {"resourceVersion": ""}}
 
 
 def without_managers(item: Object) -> Object:
-    """The object without `managedFields`, which no person asked for."""
+    """Return the object without `managedFields`, which the user did not ask for."""
     meta = {key: value for key, value in (item.get("metadata") or {}).items() if key != "managedFields"}
     head: Object = {key: item[key] for key in ("apiVersion", "kind") if key in item}  # items of a list get them last
     return {**head, **item, "metadata": meta}

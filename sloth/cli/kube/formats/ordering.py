@@ -1,5 +1,7 @@
-"""Objects in the order of one of their fields, as `kubectl get --sort-by` has it: numbers by size, quantities by what they
-mean, other text letter by letter (kubectl reference, `kubectl get`, sorting lists of objects).
+"""Sorts objects by a field, as `kubectl get --sort-by` does.
+
+Numbers and quantities sort by value, and other text letter by letter (kubectl reference, `kubectl get`, sorting lists of
+objects).
 """
 
 from __future__ import annotations
@@ -17,7 +19,10 @@ T = TypeVar("T")
 
 
 def ordered(items: Iterable[T], path: str, whole: Callable[[T], Object]) -> list[T]:
-    """The items by that field of the object that `whole` gives; those without it first. Raises UsageError: none has it."""
+    """Sort `items` by the field `path` of the object that `whole` returns for each item. Items without the field come first.
+
+    Raises UsageError if no item has the field.
+    """
     parts = relaxed(path)
     found = [(_value(parts, whole(each)), each) for each in items]
     if found and all(value is None for value, _ in found):

@@ -28,43 +28,43 @@ class TableWatch(Watch):
         self._rest = b""
 
     def plan(self) -> Relist | Follow | Pause:
-        """As of any watch, but a stream is asked for tables."""
+        """Plan the next request as any watch does, but ask a stream for Tables."""
         wanted = super().plan()
         if not isinstance(wanted, Follow):
             return wanted
         return Follow(wanted.request.with_headers({"Accept": TABLE}))
 
     def rows(self, page: Mapping[str, Any]) -> list[Object]:
-        """The rows of one page of a list, for `listed`."""
+        """Return the rows of one page of a list as objects, for `listed`."""
         self.columns = self.columns or page.get("columnDefinitions") or ()
         return [_object(row) for row in page.get("rows") or ()]
 
     def page(self, items: Sequence[Object]) -> Object:
-        """Such objects as a Table again, for `sloth.cli.kube.formats.objects`."""
+        """Convert row objects back to a Table, for `sloth.cli.kube.formats.objects`."""
         rows = [{"cells": item["cells"], "object": {"metadata": item["metadata"]}} for item in items]
         return {"columnDefinitions": list(self.columns), "rows": rows}
 
     def feed(self, data: bytes) -> list[Event]:
-        """Bytes of the stream, in any pieces. Raises ApiError, ConnectError."""
+        """Parse the next bytes of the stream, which may be split anywhere, into events. Raises ApiError, ConnectError."""
         whole, newline, self._rest = (self._rest + data).rpartition(b"\n")
         if not newline:
             return super().feed(b"")
         return super().feed(b"\n".join(self._line(line) for line in whole.split(b"\n")) + b"\n")
 
     def ended(self) -> None:
-        """The stream is over; an unfinished line comes again."""
+        """Handle the end of the stream. An unfinished line is dropped, because it will be sent again."""
         cut, self._rest = bool(self._rest), b""
         if cut:
             super().feed(b"{")  # known as cut off, so that it is not asked for again at once
         super().ended()
 
     def failed(self, error: Any) -> None:
-        """A list or a stream failed. Raises it where going on is no use."""
+        """Handle the failure of a list or a stream. Raises `error` if continuing is pointless."""
         self._rest = b""
         super().failed(error)
 
     def _line(self, line: bytes) -> bytes:
-        """One event about a row as one about an object. What is no such event stays as it is, for the watch to judge."""
+        """Convert an event about a row to an event about an object. Return any other line unchanged, for the watch to handle."""
         try:
             frame = msgspec.json.decode(line)
             table = frame["object"]

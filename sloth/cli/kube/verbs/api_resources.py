@@ -27,7 +27,7 @@ NoHead = Annotated[bool, Option("--no-headers", help="Omit the header row.")]
 
 @dataclass(frozen=True)
 class Only:
-    """Which kinds are meant."""
+    """A filter that selects which kinds are listed."""
 
     namespaced: bool | None = None
     group: str | None = None
@@ -35,7 +35,7 @@ class Only:
     categories: frozenset[str] = frozenset()
 
     def takes(self, each: Resource) -> bool:
-        """Whether this is one of them."""
+        """Return whether the kind `each` passes the filter."""
         return (
             self.namespaced in (None, each.namespaced)
             and self.group in (None, each.group)
@@ -62,7 +62,7 @@ def api_resources(
 
 
 def list_kinds(target: KubeTarget, only: Only, form: str = "text", sort: str = "", *, head: bool = True) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """List the cluster's kinds that pass the filter `only`, for `sloth kube api-resources`. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
     from sloth.kube.resource import preferred
 

@@ -1,4 +1,4 @@
-"""`sloth kube apply`: manifests into the cluster, by the apply engine."""
+"""Implements `sloth kube apply`, which applies manifests to the cluster."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def apply(
 
 @dataclass(frozen=True)
 class How:
-    """The choices of one `apply`, `diff` or `rollback`."""
+    """The options of one `apply`, `diff` or `rollback`."""
 
     set_name: str = ""
     force: bool = False
@@ -148,7 +148,7 @@ class How:
         refuse_if(problems, "sloth kube apply --help")
 
     def client(self, target: KubeTarget) -> Client:
-        """A client that owns fields by this name. Raises SlothError."""
+        """Open a client that uses the chosen field manager. Raises SlothError."""
         manager = self.writing.manager
         client = target.client(warns=False, **UNBOUND, **({"manager": manager} if manager else {}))
         set_validation(client, self.writing.validate)
@@ -156,7 +156,7 @@ class How:
         return client
 
     def plan(self, target: KubeTarget, client: Client, sources: Sources, *, at_once: bool = False) -> Plan:
-        """What applying the sources would do. Raises SlothError."""
+        """Return the plan for applying `sources`. Raises SlothError."""
         from sloth.cli.kube.pruning import find_prunable
         from sloth.kube.applying.manifests import for_apply
 
@@ -170,14 +170,14 @@ class How:
         return replace(plan, changes=(*plan.changes, *gone))
 
     def chosen(self, namespace: str) -> ApplySet | None:
-        """The set, if one is named."""
+        """Return the ApplySet that `--set` names, or None."""
         from sloth.kube.applying.plan import ApplySet
 
         return ApplySet(self.set_name, namespace, self.prune, self.guarded) if self.set_name else None
 
 
 def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False) -> Plan:
-    """The plan. Raises SlothError."""
+    """Plan the apply of `manifests` with the options in `how`. Raises SlothError."""
     return client.manifests.plan(
         *manifests,
         set_name=chosen.name if chosen else "",
@@ -300,7 +300,7 @@ def finish(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, 
 
 
 def _report(target: KubeTarget, client: Client, plan: Plan, how: How, results: Results) -> Outcome:
-    """A line for each object, or the objects as they are now."""
+    """Report a line for each object, or print the objects as they are now."""
     writing = how.writing
     applied = [each for each in plan.changes if each.object]
     items = [each.result or each.object or {} for each in applied]
@@ -317,7 +317,7 @@ def _report(target: KubeTarget, client: Client, plan: Plan, how: How, results: R
 
 
 def _note_created(client: Client, plan: Plan, results: Results) -> None:
-    """After a refusal: name the objects that were created all the same."""
+    """After a failed apply, add the objects that were created anyway to `results`."""
     if not all(isinstance(error, KubernetesError) for error in results.errors):
         return
     entries = [each.entry for each in plan.changes if each.action == "create"]

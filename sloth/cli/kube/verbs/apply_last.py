@@ -72,7 +72,7 @@ def _annotation(item: Object) -> str:
 
 
 def _last_applied(item: Object, manager: str) -> Object:
-    """Raises KubernetesError if it was never applied."""
+    """Return the manifest that was last applied to an object. Raises KubernetesError if the object was never applied."""
     try:
         if isinstance(noted := json.loads(_annotation(item)), dict):
             return noted

@@ -68,7 +68,10 @@ def autoscale(
 
 
 def _metric(resource: str, text: str) -> Object:
-    """A percentage of the request, or an amount; a bare number is millicores or mebibytes. Raises UsageError."""
+    """Build an autoscaler metric from a percentage of the request or from an amount. A bare number means millicores or mebibytes.
+
+    Raises UsageError.
+    """
     if re.fullmatch(r"[0-9]+%", text):
         wanted = {"type": "Utilization", "averageUtilization": int(text[:-1])}
     else:

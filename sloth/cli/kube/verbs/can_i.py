@@ -1,4 +1,4 @@
-"""`sloth kube can-i` and `whoami`: what one may do, and who one is to the cluster."""
+"""Implements `sloth kube can-i` and `whoami`, which show the user's permissions and identity in the cluster."""
 
 from __future__ import annotations
 
@@ -80,7 +80,10 @@ def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audienc
 
 
 def _resolve(target: KubeTarget, client: Client, word: str, name: str, part: str) -> tuple[Resource, str, str]:
-    """Kind, name and subresource. After a slash stands a subresource if the kind has one of that name, else an object."""
+    """Return the kind, name and subresource.
+
+    The word after a slash is a subresource if the kind has one of that name, and otherwise an object name.
+    """
     kind, _, behind = word.partition("/")
     plural, _, group = kind.lower().partition(".")
     try:
@@ -98,7 +101,10 @@ def _resolve(target: KubeTarget, client: Client, word: str, name: str, part: str
 
 
 def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace: str, *, quiet: bool = False) -> Outcome:
-    """The verb without its command line. `about`: kind or path, name, subresource. Raises SlothError."""
+    """Check whether the user may perform `action`. `about` is the kind or path, the name and the subresource.
+
+    Raises SlothError.
+    """
     from sloth.cli.kube.multi_cluster import tabled
 
     kind, name, part = about
@@ -111,7 +117,7 @@ def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace:
 
 
 def list_rights(target: KubeTarget, *, head: bool = True) -> Outcome:
-    """List all rights in the namespace. Raises SlothError."""
+    """List all of the user's permissions in the namespace. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
     from sloth.kube.plain_table import cell
     from sloth.kube.workloads.rights import rows

@@ -49,7 +49,7 @@ def _decide(
 
 
 def _add_condition(client: Client, item: Object, decision: str, *, force: bool) -> Object:
-    """Send the decision for this very version of the request. Raises UsageError, KubernetesError."""
+    """Send the approval or denial for exactly this version of the signing request. Raises UsageError, KubernetesError."""
     refuse_if({f"{name_of(item)} is not a certificate signing request": item["kind"] != "CertificateSigningRequest"}, _HINT)
     conditions = [*((item.get("status") or {}).get("conditions") or ())]
     types = {each["type"] for each in conditions}

@@ -1,4 +1,4 @@
-"""`sloth kube cluster-info`: the check of many scripts that a cluster answers."""
+"""Implements `sloth kube cluster-info`, which many scripts use to check that a cluster responds."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def cluster_info(target: KubeTarget) -> Outcome:
 
 
 def _address(server: str, service: Object) -> str:
-    """At its load balancer, else through the API server's proxy (kubectl: pkg/cmd/clusterinfo)."""
+    """Return a Service's URL at its load balancer, or else through the API server's proxy (kubectl: pkg/cmd/clusterinfo)."""
     meta, ports = service["metadata"], service["spec"].get("ports") or [{}]
     if balancers := ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         host = balancers[0].get("ip") or balancers[0].get("hostname")

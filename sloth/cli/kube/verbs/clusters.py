@@ -1,4 +1,4 @@
-"""`sloth kube clusters`: clusters that sloth did not make, with their credentials kept encrypted."""
+"""Implements `sloth kube clusters`, which stores the encrypted credentials of clusters that sloth did not create."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def remove(target: KubeTarget, name: Name) -> Outcome:
 
 
 def keep(target: KubeTarget, name: str, *, again: bool, offline: bool) -> Outcome:
-    """The verb `add` without its command line. Raises SlothError."""
+    """Store a context of the kubeconfig under `name`, for `sloth kube clusters add`. Raises SlothError."""
     from sloth.kube import kubeconfig
 
     found = target.fleet.vault
@@ -79,7 +79,7 @@ def _left_outside(connection: Connection) -> list[str]:
 
 
 def list_clusters(target: KubeTarget) -> Outcome:
-    """The verb `list` without its command line. Raises SlothError."""
+    """List the managed and the stored clusters, for `sloth kube clusters list`. Raises SlothError."""
     from sloth.kube.plain_table import aligned, cell
 
     found = target.fleet.vault

@@ -1,4 +1,4 @@
-"""`sloth kube config` for clusters, users and single properties of the kubeconfig: how a pipeline logs in."""
+"""Implements `sloth kube config` for the kubeconfig's clusters, users and single properties, as pipelines use it to log in."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def set_cluster(
 
 
 class Plugins(msgspec.Struct, OptionGroup, frozen=True):
-    """Credentials that a program or an identity provider gives."""
+    """The options for credentials that come from a credential plugin or an identity provider."""
 
     command: Annotated[str | None, Option("--exec-command", metavar="PROGRAM", help="Credential plugin.")] = None
     version: Annotated[str | None, Option("--exec-api-version", metavar="VERSION", help="API version of the plugin.")] = None
@@ -196,7 +196,10 @@ def _merge(old: dict[str, str], words: list[str]) -> dict[str, str]:
 
 
 def _file_fields(entry: Entry, field: str, file: str | None, *, embed: bool) -> dict[str, str]:
-    """The field with a path or its twin with the content. A path below the kubeconfig's folder is stored relative to it."""
+    """Return the changes that set `field` to a path, or with `embed` its `-data` field to the content.
+
+    A path below the kubeconfig's directory is stored relative to that directory.
+    """
     if not file:
         return _given({field: file})
     if embed:
@@ -206,7 +209,7 @@ def _file_fields(entry: Entry, field: str, file: str | None, *, embed: bool) -> 
 
 
 def _parse_property(path: str) -> tuple[str, str, str]:
-    """Section, name and field; a name may have dots in it. Raises UsageError."""
+    """Split a property path into section, name and field. A name may contain dots. Raises UsageError."""
     section, _, rest = path.partition(".")
     name, _, field = rest.rpartition(".")
     if section not in _FIELDS or not rest:

@@ -46,7 +46,7 @@ def cp(
 
 
 def copy(target: KubeTarget, source: str, destination: str, *, container: str, follow: bool, preserve: bool = True) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """Copy a file or directory to or from a container, for `sloth kube cp`. Raises SlothError."""
     from sloth.errors import UsageError
 
     away, back = _REMOTE.fullmatch(destination), _REMOTE.fullmatch(source)
@@ -85,7 +85,7 @@ def _outcome(done: Copied) -> Outcome:
 
 
 def size(count: int) -> str:
-    """A number of bytes for people."""
+    """Format a number of bytes for people, such as `1.5 MB`."""
     if count < 1000:
         return f"{count} B"
     number, units = count / 1000, ["kB", "MB", "GB", "TB"]
@@ -96,7 +96,7 @@ def size(count: int) -> str:
 
 
 class _Progress:
-    """How far it is, on a line of the terminal."""
+    """Shows the progress of a copy on one line of the terminal."""
 
     def __init__(self) -> None:
         self.shown: Progress | None = self._show if sys.stderr.isatty() else None

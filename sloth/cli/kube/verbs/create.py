@@ -1,4 +1,4 @@
-"""`sloth kube create`: objects of manifests, and the simple kinds by their options.
+"""Implements `sloth kube create` for objects from manifests, and for simple kinds that options describe.
 
 Other kinds are in create_workloads, create_config, create_network and create_rbac. All create what kubectl
 creates with the same words (tests/kube/changes/test_create.py).
@@ -81,7 +81,7 @@ def create(
 
 
 def create_objects(target: KubeTarget, writing: Creating, *items: Object, namespaced: bool = True) -> Outcome:
-    """Create objects that options describe. A dry run of the client prints them, and needs no cluster. Raises SlothError."""
+    """Create objects that options describe. A client-side dry run prints them, and needs no cluster. Raises SlothError."""
     if namespaced and target.namespace:
         items = tuple({**item, "metadata": {**item["metadata"], "namespace": target.namespace}} for item in items)
     results = writing.results(target)

@@ -46,7 +46,7 @@ GROUPS["create secret"] = "Create a secret: generic, tls or docker-registry."
 
 
 class Data(msgspec.Struct, OptionGroup, frozen=True):
-    """Where keys and values come from."""
+    """The options that supply the keys and values of a ConfigMap or Secret."""
 
     files: Annotated[
         _MANY,
@@ -59,7 +59,7 @@ class Data(msgspec.Struct, OptionGroup, frozen=True):
     variables: Annotated[_MANY, Option("--from-env-file", metavar="PATH", help="File with lines KEY=VALUE; repeatable.")] = None
 
     def read(self) -> dict[str, bytes]:
-        """All of them. Raises UsageError."""
+        """Read the keys and values from all sources. Raises UsageError."""
         found: dict[str, bytes] = {}
         for key, value in self._pairs():
             if not _KEY.fullmatch(key) or key == "." or key.startswith(".."):
@@ -180,7 +180,10 @@ def _secret(target: KubeTarget, writing: Creating, name: str, data: dict[str, by
 
 
 def _with_hash(item: Object) -> Object:
-    """The object under the name that kubectl gives it (pkg/util/hash): the hash has no vowels, so it spells no words."""
+    """Append a hash of the content to the object's name, as kubectl does (pkg/util/hash).
+
+    The hash has no vowels, so it spells no words.
+    """
     name = item["metadata"]["name"]
     hashed = {"kind": item["kind"], "name": name, "data": item.get("data", {})}
     hashed |= {"type": item.get("type", "")} if item["kind"] == "Secret" else {}
@@ -190,7 +193,7 @@ def _with_hash(item: Object) -> Object:
 
 
 def _go_json(value: Object, *, sort_keys: bool = False) -> str:
-    """As Go's encoding/json writes it."""
+    """Serialize `value` as Go's encoding/json does."""
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=sort_keys)
     return re.sub("[<>&\u2028\u2029]", lambda found: f"\\u{ord(found[0]):04x}", text)
 
@@ -204,7 +207,7 @@ def _wrong(text: str, detail: str = "") -> UsageError:
 
 
 def _files(key: str, path: str) -> Iterator[tuple[str, bytes]]:
-    """One file, or all files of a folder."""
+    """Yield the key and content of one file, or of each file in a directory."""
     if not Path(path).is_dir():
         if path == "-" and not key:
             raise _wrong("stdin needs a key: --from-file KEY=-")
@@ -218,7 +221,7 @@ def _files(key: str, path: str) -> Iterator[tuple[str, bytes]]:
 
 
 def _lines(path: str) -> Iterator[tuple[str, bytes]]:
-    """`KEY=VALUE` lines; a key alone takes its value from the environment, as in kubectl."""
+    """Yield the pairs of a file with `KEY=VALUE` lines. A key alone takes its value from the environment, as in kubectl."""
     try:
         content = read_file(path).decode("utf-8-sig")
     except UnicodeDecodeError:

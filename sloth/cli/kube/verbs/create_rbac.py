@@ -33,7 +33,7 @@ ClusterRole = Annotated[str, Option("--clusterrole", metavar="NAME", help="Clust
 
 
 class Subjects(msgspec.Struct, OptionGroup, frozen=True):
-    """Who gets a role."""
+    """The options that name the users, groups and service accounts that get a role."""
 
     users: Annotated[_MANY, Option("--user", metavar="NAME", help="User who gets the role; repeatable.")] = None
     groups: Annotated[_MANY, Option("--group", metavar="NAME", help="Group that gets the role; repeatable.")] = None
@@ -42,7 +42,7 @@ class Subjects(msgspec.Struct, OptionGroup, frozen=True):
     ] = None
 
     def listed(self, namespace: str = "", *, sort: bool = False) -> list[Object]:
-        """As bindings have them. `namespace` is that of accounts written as `:NAME`. Raises UsageError."""
+        """Return the subjects in a binding's format. `namespace` applies to accounts written as `:NAME`. Raises UsageError."""
         users, groups, accounts = (
             sorted(set(each or ())) if sort else each or () for each in (self.users, self.groups, self.accounts)
         )
@@ -98,7 +98,7 @@ def _words(given: Sequence[str] | None) -> list[str]:
 def _rules(
     target: KubeTarget, verbs: list[str], resources: list[str], names: list[str], urls: Sequence[str] = ()
 ) -> list[Object]:
-    """A rule for each API group, and one for paths. Raises UsageError, ApiError (which group has such a resource?)."""
+    """Build a rule for each API group, and one for paths. Raises UsageError, or ApiError when looking up a resource's group."""
     if not verbs or not (resources or urls) or (names and not resources):
         raise UsageError(
             "kube/target", "a role needs --verb, and --resource or --non-resource-url", hint="sloth kube create role --help"

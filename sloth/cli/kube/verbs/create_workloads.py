@@ -56,7 +56,10 @@ def deployment(
 
 
 def _container(image: str) -> str:
-    """`ghcr.io/shop/web:1` -> `web`. A name that had to be changed gets an ending, as with kubectl, so that it stays unique."""
+    """Derive a container name from an image, such as `web` from `ghcr.io/shop/web:1`.
+
+    A name that had to be changed gets a random suffix, as with kubectl, so that it stays unique.
+    """
     name = image.rpartition("/")[2].partition(":")[0].partition("@")[0]
     fitting = re.sub(r"[._]", "-", name)
     return name if fitting == name else f"{fitting}-{secrets.token_hex(3)[:5]}"
@@ -76,7 +79,7 @@ def job(
 
 
 def _of_cronjob(target: KubeTarget, name: str, source: str) -> Object:
-    """A job like those that the CronJob makes. Raises UsageError, ApiError."""
+    """Build a Job like the Jobs that the CronJob creates. Raises UsageError, ApiError."""
     kind, _, cronjob = source.partition("/")
     with target.client() as client:
         found = client.get(kind, cronjob)

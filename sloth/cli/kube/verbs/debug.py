@@ -38,7 +38,7 @@ _NOT_CUSTOM = ("name", "command", "image", "lifecycle", "volumeDevices")
 
 
 class Debugger(msgspec.Struct, OptionGroup, frozen=True):
-    """The container with the tools."""
+    """The options for the debug container."""
 
     image: Annotated[str, Option("--image", metavar="IMAGE", help="Image with the tools: busybox.")] = ""
     name: Annotated[str, Option("--container", "-c", metavar="NAME", help="Name of the container. Default: debugger-...")] = ""
@@ -54,7 +54,7 @@ class Debugger(msgspec.Struct, OptionGroup, frozen=True):
     )
 
     def fill(self, container: Object, command: list[str] | None, attaching: Attaching, *, on_node: bool = False) -> Object:
-        """A container with the options and the profile applied. Raises UsageError."""
+        """Return a copy of `container` with the options and the profile applied. Raises UsageError."""
         container = deepcopy(container)
         if command and not self.args_only:
             container.pop("args", None)
@@ -108,7 +108,7 @@ class Copying(msgspec.Struct, OptionGroup, frozen=True):
     ] = True
 
     def copy(self, pod: Object) -> Object:
-        """The pod under its new name, with the new images. Raises UsageError."""
+        """Return a copy of the pod with its new name and images. Raises UsageError."""
         spec = deepcopy(pod["spec"])
         spec.pop("ephemeralContainers", None)
         if not self.same_node:
@@ -190,7 +190,7 @@ def debug(
 
 
 class _Session(msgspec.Struct):
-    """Each method creates a container, and returns its pod and its name."""
+    """Creates a debug container. Each method returns the container's pod and the container's name."""
 
     target: KubeTarget
     client: Client
@@ -207,7 +207,7 @@ class _Session(msgspec.Struct):
         return pod, container["name"]
 
     def on_node(self, node: str) -> tuple[Object, str]:
-        """A pod that sees the node's processes, network and files (below /host), as far as the profile allows."""
+        """Create a pod that sees the node's processes, network and files (below /host), as far as the profile allows."""
         container = {**self._new_container(), "name": self.debugger.name or "debugger"}
         spec: Object = {"nodeName": node, "restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
         if self.debugger.profile not in ("baseline", "restricted"):

@@ -68,7 +68,7 @@ class Deleting(msgspec.Struct, OptionGroup, frozen=True):
     interactive: Annotated[bool, Option("--interactive", "-i", help="List the objects and ask, however few they are.")] = False
 
     def how(self, *, by_selector: bool) -> How:
-        """The options of the requests. Raises UsageError."""
+        """Return the options for the delete requests. Raises UsageError."""
         if (self.now and (self.grace >= 0 or self.force)) or (self.force and self.grace > 0):
             raise UsageError("kube/delete-what", "use only one of --now, --force and --grace-period", hint="leave the others out")
         grace = 0 if self.force else 1 if self.now else grace_period(self.grace)
@@ -77,12 +77,15 @@ class Deleting(msgspec.Struct, OptionGroup, frozen=True):
 
     @property
     def seconds_to_wait(self) -> float:
-        """A timeout alone means to wait, and `--wait=false` overrules it."""
+        """How long to wait for the deletion. `--timeout` alone implies waiting, and `--wait=false` overrides it."""
         return 0.0 if self.wait == 0 or self.dry_run != "none" else self.timeout or self.wait or 0.0
 
 
 def grace_period(given: int) -> int | None:
-    """Never 0: the server would remove a pod while its containers still run."""
+    """Return the grace period, or None for the default.
+
+    Never return 0, with which the server would remove a pod while its containers still run.
+    """
     return None if given < 0 else max(given, 1)
 
 
@@ -176,7 +179,7 @@ def _check(what: Sequence[str], selection: Selection, deleting: Deleting) -> Non
 
 
 def _ask(target: KubeTarget, found: Sequence[Selected]) -> bool:
-    """The question of --interactive. Its answer may come from a pipe."""
+    """Ask the confirmation question of --interactive. The answer may come from a pipe."""
     names = "\n".join(name_of(each.stub) for each in found)
     with target.once.lock:
         target.say(f"You are about to delete the following {len(found)} resource(s):\n{names}\nDo you want to continue? (y/N): ")
@@ -184,7 +187,7 @@ def _ask(target: KubeTarget, found: Sequence[Selected]) -> bool:
 
 
 def _question(found: Sequence[Selected], *, by_selector: bool, force: bool) -> str:
-    """The question to confirm, if there is one."""
+    """Return the question that the user must confirm, or "" if no confirmation is needed."""
     if force:
         return f"delete {len(found)} objects without waiting? Their containers may keep running"
     full = [each for each in found if each.resource.kind in KINDS_WITH_CONTENT]

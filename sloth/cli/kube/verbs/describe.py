@@ -1,4 +1,4 @@
-"""`sloth kube describe`: objects in words, with their events."""
+"""Implements `sloth kube describe`, which prints a readable description of objects with their events."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ def describe(target: KubeTarget, what: What = None, *, events: Events = True, se
 
 
 def _matching_names(client: Client, each: Selected) -> list[str]:
-    """The object's name, or all that begin with it if there is no such object or it ends with `*`. Raises ApiError."""
+    """Return the object's name, or all names with that prefix if no such object exists or the name ends with `*`.
+
+    Raises ApiError.
+    """
     if each.listed or each.manifest:
         return [each.name]
     missing = None

@@ -1,4 +1,4 @@
-"""`sloth kube cordon`, `uncordon` and `drain`: nodes that take no new pods, and nodes that get rid of theirs."""
+"""Implements `sloth kube cordon`, `uncordon` and `drain`, which mark nodes as unschedulable or schedulable, and evict pods."""
 
 from __future__ import annotations
 
@@ -110,7 +110,10 @@ def drain(
 
 
 def _names(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
-    """Their names. Raises UsageError (names and a selector, or neither), KubernetesError (it finds none), ApiError."""
+    """Return the names of the selected nodes.
+
+    Raises UsageError for both names and a selector or for neither, KubernetesError if the selector matches no node, and ApiError.
+    """
     refuse_if({"name nodes, or use a selector": bool(nodes) == bool(labels)}, "sloth kube get nodes")
     if nodes:
         named = parse_targets(client, [name if "/" in name else f"nodes/{name}" for name in nodes])

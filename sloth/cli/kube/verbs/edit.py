@@ -1,4 +1,4 @@
-"""`sloth kube edit`: objects in an editor."""
+"""Implements `sloth kube edit`, which opens objects in an editor."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ _HEAD = "# Save and close to apply your changes; an empty file cancels. Lines th
 
 
 class Editor(msgspec.Struct, OptionGroup, frozen=True):
-    """How a file is given to the editor."""
+    """The options for the file that is opened in the editor."""
 
     crlf: Annotated[bool, Option("--windows-line-endings", help="Give the editor a file with CRLF line endings.")] = False
 
     def edit_text(self, path: Path, text: str, note: str = "") -> str:
-        """The text as the person has saved it, without our comments at the top. Raises UsageError."""
+        """Open `text` in the editor, and return the saved text without sloth's comments at the top. Raises UsageError."""
         path.write_text(_HEAD + note + text, encoding="utf-8", newline="\r\n" if self.crlf else "\n")
         open_editor(path)
         return _without_comments(path.read_text(encoding="utf-8-sig"))
@@ -78,7 +78,10 @@ def edit(
 
 @contextmanager
 def edit_manifest(item: Object, editor: Editor, say: Callable[[str], None]) -> Iterator[Object | None]:
-    """The manifest as a person has changed it; None if unchanged. The file is kept if the block fails. Raises UsageError."""
+    """Yield the manifest as the user has edited it, or None if unchanged. The file is kept if the block fails.
+
+    Raises UsageError.
+    """
     from sloth.files.yaml_text import yaml_text
 
     text = yaml_text(item)
@@ -107,7 +110,10 @@ class _Session:
     say: Callable[[str], None]
 
     def edit(self, item: Object) -> tuple[Object, Object] | None:
-        """Let a person change the object until the cluster takes it: the result and the patch, or None. Raises SlothError."""
+        """Let the user edit the object until the cluster accepts it. Return the result and the patch, or None.
+
+        Raises SlothError.
+        """
         from sloth.cli.kube.formats.objects import without_managers
         from sloth.files.yaml_text import yaml_text
 
@@ -164,7 +170,10 @@ class _Session:
 
 @contextmanager
 def _file(name: str, text: str, say: Callable[[str], None]) -> Iterator[Path]:
-    """A new file for an editor. It is deleted at the end, unless the work failed and the file holds a person's changes."""
+    """Yield the path of a temporary file for the editor.
+
+    The file is deleted at the end, unless the block failed and the file holds the user's changes.
+    """
     import shutil
     import tempfile
 
@@ -181,7 +190,7 @@ def _file(name: str, text: str, say: Callable[[str], None]) -> Iterator[Path]:
 
 
 def _without_comments(text: str) -> str:
-    """Our lines at the top go; a comment within the object is the user's, and YAML drops it."""
+    """Remove sloth's comment lines at the top. A comment within the object is the user's, and the YAML parser drops it."""
     lines = text.splitlines(keepends=True)
     while lines and lines[0].startswith("#"):
         lines.pop(0)
@@ -198,7 +207,7 @@ def _read_one(text: str) -> Object:
 
 
 def _read(text: str, before: Object) -> Object:
-    """The object of the file. Raises UsageError: it is not one object, or not the same one."""
+    """Parse the edited text. Raises UsageError if it is not exactly one object, or not the same object as `before`."""
     item = _read_one(text)
     for place in ("apiVersion", "kind"):
         if item.get(place) != before[place]:

@@ -1,4 +1,4 @@
-"""`sloth kube events`: what happened."""
+"""Implements `sloth kube events`, which lists or follows the cluster's events."""
 
 from __future__ import annotations
 
@@ -51,7 +51,10 @@ def events(
 
 @dataclass(frozen=True)
 class Wanted:
-    """Which events, and the form of the answer. `about`: KIND/NAME; `namespace` is empty for the context's own, `*` for all."""
+    """The events to show, and the output format. `about` is KIND/NAME.
+
+    `namespace` is empty for the context's namespace, or `*` for all namespaces.
+    """
 
     about: str = ""
     types: Sequence[str] = ()
@@ -61,7 +64,7 @@ class Wanted:
 
 
 def show_events(target: KubeTarget, wanted: Wanted) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """List the selected events once, for `sloth kube events`. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
 
     with target.client() as client:
@@ -108,7 +111,7 @@ def rows_of(found: Sequence[Object], namespace: str) -> list[list[str]]:
 
 
 def follow_events(target: KubeTarget, wanted: Wanted, stop: threading.Event | None = None) -> Outcome:
-    """Print what there is, then each new one as it comes, until Ctrl-C or `stop`. Raises SlothError."""
+    """Print the existing events, then each new event as it arrives, until Ctrl-C or `stop`. Raises SlothError."""
     from sloth.kube.workloads.events import wanted as of_types
 
     with target.client() as client:
@@ -128,7 +131,7 @@ def follow_events(target: KubeTarget, wanted: Wanted, stop: threading.Event | No
 
 
 def _write(target: KubeTarget, wanted: Wanted, found: Sequence[Object], *, head: bool) -> None:
-    """A few lines, whole: of several clusters only one writes at a time."""
+    """Print events under a lock, so that the lines of several clusters do not interleave."""
     import sys
 
     from sloth.kube.plain_table import aligned

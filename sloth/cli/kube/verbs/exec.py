@@ -1,4 +1,4 @@
-"""`sloth kube exec` and `sloth kube attach`: a command in a container, with this terminal if it is wanted."""
+"""Implements `sloth kube exec` and `sloth kube attach`, which connect to a process in a container, optionally with a terminal."""
 
 from __future__ import annotations
 
@@ -88,7 +88,10 @@ class Attaching(msgspec.Struct, OptionGroup, frozen=True):
 
 
 def _can_use_terminal(stdin: bool, *, quiet: bool) -> bool:
-    """Tell whether -t is followed. In a script it is not: a terminal changes line ends, and mixes stderr into stdout."""
+    """Return whether -t can be honoured.
+
+    In a script it is not, because a terminal changes line ends and mixes stderr into stdout.
+    """
     if stdin and sys.stdin and sys.stdin.isatty():
         return True
     if not quiet:
@@ -133,7 +136,7 @@ def attach(
 
 
 def run_process(target: KubeTarget, begin: Callable[[Client], Process], stdin: bool, tty: bool) -> Outcome:
-    """The verbs without their command line: output as it comes, exit code of the command. Raises SlothError."""
+    """Start a process with `begin`, stream its output, and return its exit code as the outcome. Raises SlothError."""
     failures: list[SlothError] = []
     with target.client() as client, begin(client) as process:
         if stdin:
@@ -149,7 +152,7 @@ def run_process(target: KubeTarget, begin: Callable[[Client], Process], stdin: b
 
 
 def pass_stdin_on(process: Process, failures: list[SlothError]) -> None:
-    """Pass stdin on until it ends."""
+    """Forward stdin to the process until stdin ends."""
     try:
         with suppress(OSError):  # a terminal that is gone is an end like any other, and so is a closed stdin
             while sys.stdin and (data := os.read(sys.stdin.fileno(), _BLOCK)):
@@ -164,7 +167,10 @@ def pass_stdin_on(process: Process, failures: list[SlothError]) -> None:
 
 @contextmanager
 def _wake_on_signal(process: Process) -> Iterator[None]:
-    """Signals end a wait for output: the handler of one that comes just before the wait would else run when output comes."""
+    """Make signals interrupt a wait for output.
+
+    Otherwise, the handler of a signal that arrives just before the wait would run only when output arrives.
+    """
     if threading.current_thread() is not threading.main_thread():
         yield
         return

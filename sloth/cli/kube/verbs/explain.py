@@ -58,7 +58,10 @@ def explain(target: KubeTarget, field: Field, *, deep: Deep = False, max_depth: 
 
 
 def _kind(client: Client, field: str, version: str) -> tuple[Resource, list[str]]:
-    """The kind, and the path below it: `deployments.apps` is a kind with its group, `pod.spec` is not. Raises UsageError."""
+    """Split `field` into a kind and a field path. `deployments.apps` is a kind with its group, but `pod.spec` is not.
+
+    Raises UsageError.
+    """
     word, *path = [each for each in field.split(".") if each]
     found = client.resource(f"{version}/{word}" if version else word)
     group = found.group.split(".") if found.group else []
@@ -66,7 +69,7 @@ def _kind(client: Client, field: str, version: str) -> tuple[Resource, list[str]
 
 
 def _schema(client: Client, kind: Resource) -> Schema:
-    """The schema with its descriptions. Raises KubernetesError: the server publishes none."""
+    """Fetch the kind's OpenAPI schema with its descriptions. Raises KubernetesError if the server publishes none."""
     from urllib.parse import parse_qsl, urlsplit
 
     from sloth.kube.applying.schemas import Schema
@@ -95,7 +98,7 @@ def _document(client: Client, path: str, query: tuple[tuple[str, str], ...] = ()
 
 
 def _inside(schema: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The object that a field holds: that of each item of a list, of each value of a map."""
+    """Return the schema of the object in a field. For a list or a map, return the schema of the elements."""
     node = schema.resolved(node)
     for _ in range(8):
         below = node.get("items") or node.get("additionalProperties")
@@ -106,7 +109,7 @@ def _inside(schema: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _type(schema: Schema, node: Mapping[str, Any]) -> str:
-    """`string`, `[]Container`, `map[string]string`, `PodSpec`."""
+    """Return the name of a field's type, such as `string`, `[]Container`, `map[string]string` or `PodSpec`."""
     names = [str(part["$ref"]) for part in (node, *(node.get("allOf") or ())) if "$ref" in part]
     whole = schema.resolved(node)
     if isinstance(whole.get("items"), dict):
@@ -121,7 +124,7 @@ def _type(schema: Schema, node: Mapping[str, Any]) -> str:
 
 
 def _description(schema: Schema, node: Mapping[str, Any]) -> str:
-    """The description of the field, then that of its type."""
+    """Return the description of the field, followed by the description of the field's type."""
     own = str(node.get("description", ""))
     names = [str(part["$ref"]) for part in (node, *(node.get("allOf") or ())) if "$ref" in part]
     below = node.get("items") or node.get("additionalProperties")
@@ -152,7 +155,7 @@ def _fields(schema: Schema, node: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _field(schema: Schema, node: Mapping[str, Any], name: str, indent: str) -> Iterator[str]:
-    """Its line, and one with the values that it may have."""
+    """Yield a line with the field's name and type, and a line with the allowed values if the field is an enum."""
     each = node["properties"][name]
     yield f"{indent}{name}\t<{_type(schema, each)}>{' -required-' if name in (node.get('required') or ()) else ''}"
     if values := schema.resolved(each).get("enum"):
@@ -160,7 +163,7 @@ def _field(schema: Schema, node: Mapping[str, Any], name: str, indent: str) -> I
 
 
 def _tree(schema: Schema, node: Mapping[str, Any], depth: int, max_depth: int, seen: tuple[int, ...] = ()) -> Iterator[str]:
-    """All fields below; a type within itself, as JSONSchemaProps has it, is not followed again."""
+    """Yield the lines of all nested fields. A recursive type, such as JSONSchemaProps, is expanded only once."""
     for name, each in sorted(node["properties"].items()):
         yield from _field(schema, node, name, "  " * depth)
         below = _inside(schema, each)

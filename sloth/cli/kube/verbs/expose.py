@@ -24,7 +24,7 @@ _LONGEST_NAME = 63
 
 
 class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
-    """What the service has, other than what the object says."""
+    """Options that override the values which the service takes from the exposed object."""
 
     port: Annotated[str, Option("--port", metavar="PORT", help="Port of the service. Default: the ports of the containers.")] = ""
     target_port: Annotated[
@@ -49,7 +49,7 @@ class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
     affinity: Annotated[Literal["", "None", "ClientIP"], Option("--session-affinity", help="Send a client to the same pod.")] = ""
 
     def service(self, item: Object) -> Object:
-        """The service for an object. Raises UsageError."""
+        """Build the Service that exposes `item`. Raises UsageError."""
         labels = parse_pairs(split_commas([self.labels]), _HINT) or item["metadata"].get("labels")
         metadata = {"name": self.name or item["metadata"]["name"][:_LONGEST_NAME], **({"labels": labels} if labels else {})}
         spec = {
@@ -65,7 +65,7 @@ class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
         return {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec}
 
     def _ports(self, item: Object) -> list[Object]:
-        """The ports of --port, else those of the object; a port that it has with several protocols gets each."""
+        """Build the service's ports from --port, or else from the object's ports, with one entry for each protocol."""
         known = _protocols(item)
         words = self.port.split(",") if self.port else [str(number) for number in known]
         problems = {
@@ -114,7 +114,7 @@ def expose(
 
 
 def _selector(item: Object) -> Mapping[str, str]:
-    """The labels of its pods. Raises UsageError."""
+    """Return the labels that select the pods of `item`. Raises UsageError."""
     spec = item.get("spec") or {}
     if item["kind"] == "Pod":
         found, rules = item["metadata"].get("labels"), None

@@ -1,4 +1,4 @@
-"""`sloth kube get`: objects as tables or whole, of one cluster or of several."""
+"""`sloth kube get`: shows objects of one or several clusters, as tables or in full."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sloth kube history` and `rollback`: the last applies of a set, and back to one of them."""
+"""`sloth kube history` and `rollback`: list the recent applies of a set, and restore an earlier apply."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def rollback(
 
 
 def list_history(target: KubeTarget, set_name: str) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """List the recent applies of a set, for `sloth kube history`. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import tabled
 
     with target.client() as client:
@@ -61,7 +61,7 @@ def list_history(target: KubeTarget, set_name: str) -> Outcome:
 
 
 def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: float) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """Restore a set to the apply `number`, for `sloth kube rollback`. Raises SlothError."""
     from sloth.kube.applying.history import chosen_one, objects
 
     with how.client(target) as client:
@@ -78,7 +78,7 @@ def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: flo
 
 
 def _refuse_addon(target: KubeTarget, chosen: ApplySet) -> None:
-    """Raise KubernetesError if the set is an addon's: the key of its Secrets is in the cluster's record."""
+    """Raise KubernetesError if the set belongs to an addon, because the key for its Secrets is in the cluster's state."""
     from sloth.catalogue.apply_set import PREFIX, SPACE
 
     if chosen.namespace == SPACE and chosen.name.startswith(PREFIX):

@@ -26,7 +26,7 @@ Version = Annotated[str, Option("--resource-version", help="Only if the object s
 
 
 class Labelling(msgspec.Struct, OptionGroup, frozen=True):
-    """The options of both verbs."""
+    """The options that `label` and `annotate` share."""
 
     overwrite: Annotated[bool, Option("--overwrite", help="Replace values that are already set.")] = False
     version: Version = ""
@@ -47,7 +47,10 @@ def annotate(target: KubeTarget, words: Words = None, *, options: Labelling, sel
 
 
 def split_changes(words: Sequence[str], hint: str) -> tuple[list[str], dict[str, str | None]]:
-    """The words that name objects, and the changes; None removes. Of two values the last one counts. Raises UsageError."""
+    """Split the arguments into object names and changes, where None removes a key. If a key is set twice, the last value wins.
+
+    Raises UsageError.
+    """
     what: list[str] = []
     changes: dict[str, str | None] = {}
     for word in words:
@@ -88,7 +91,10 @@ def _change(
 
 
 def _edit(item: Object, field: str, changes: Mapping[str, str | None], *, overwrite: bool) -> str:
-    """Make the changes. Raises UsageError if a value would be replaced without --overwrite."""
+    """Apply `changes` to the labels or annotations of `item`.
+
+    Raises UsageError if a value would be replaced without --overwrite.
+    """
     old = item["metadata"].get(field) or {}
     for key, value in changes.items():
         if not overwrite and value is not None and old.get(key, value) != value:

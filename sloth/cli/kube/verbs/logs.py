@@ -1,4 +1,4 @@
-"""`sloth kube logs`: what containers write, of one pod or of many side by side."""
+"""`sloth kube logs`: prints the container logs of one pod or of several pods."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ Limit = Annotated[int, Option("--limit-bytes", help="Maximum bytes of each log."
 
 @dataclass(frozen=True)
 class Which:
-    """Whose logs: a pod or an owner of pods, or labels; `prefix`: say at each line whose it is."""
+    """Selects logs by pod, by owner of pods or by labels. With `prefix`, each line shows its pod and container."""
 
     what: str = ""
     labels: str = ""
@@ -101,7 +101,7 @@ def logs(
 
 
 def wait_for_pods(target: KubeTarget, what: str, timeout: float) -> None:
-    """Wait until a workload has a pod. What is still wrong after that is reported by the verb."""
+    """Wait until a workload has a pod. The calling subcommand reports any problem that remains."""
     from sloth.kube.workloads.log_lines import LogOptions
 
     if not timeout or "/" not in what:
@@ -128,7 +128,7 @@ def _time(text: str) -> datetime:
 
 
 def print_logs(target: KubeTarget, which: Which, options: LogOptions) -> Outcome:
-    """The verb without its command line: logs go to stdout as they come. Raises SlothError."""
+    """Write the selected logs to stdout as they arrive, for `sloth kube logs`. Raises SlothError."""
     with target.client() as client:
         found = client.log_sources(which.what, options, labels=which.labels)
         if which.insecure_backend:
@@ -147,7 +147,10 @@ def _with_query(request: Request, name: str, value: str) -> Request:
 
 
 def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source], which: Which, options: LogOptions) -> None:
-    """So that one log can fail alone, and --request-timeout can end a silent one: closing the client ends the threads."""
+    """Print the logs from threads, so that one log can fail alone and --request-timeout can end an idle log.
+
+    Closing the client ends the threads.
+    """
     ended: queue.SimpleQueue[Exception | None] = queue.SimpleQueue()
     deadline = time.monotonic() + target.patience if options.follow and target.patience else None
 
@@ -173,7 +176,7 @@ def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source],
 
 
 def _as_it_is(client: Client, source: Source, options: LogOptions) -> None:
-    """One log, byte for byte."""
+    """Write one log to stdout unchanged, byte for byte."""
     import sys
 
     from sloth.kube.logs_sync import QUIET
@@ -186,7 +189,7 @@ def _as_it_is(client: Client, source: Source, options: LogOptions) -> None:
 
 
 def _lines(target: KubeTarget, client: Client, found: Sequence[Source], which: Which, options: LogOptions) -> None:
-    """Several logs: whole lines, so that none is broken by another's."""
+    """Write several logs to stdout line by line, so that no line is split by output from another log."""
     import sys
 
     from sloth.kube.logs_sync import read

@@ -1,4 +1,4 @@
-"""`sloth kube port-forward`: ports of this machine that lead into a pod."""
+"""`sloth kube port-forward`: forwards local ports to a pod."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def port_forward(
 
 
 def forward(target: KubeTarget, pod: str, ports: list[str], address: str, stop: threading.Event | None = None) -> Outcome:
-    """The verb without its command line; `stop` ends it. Raises SlothError."""
+    """Forward local ports to a pod until Ctrl-C or until `stop` is set. Raises SlothError."""
     bare = single_address(address)
     stop = stop or threading.Event()
     with target.client() as client, client.forward(pod, *ports, address=bare, failed=_failed) as forwarder:
@@ -41,7 +41,7 @@ def forward(target: KubeTarget, pod: str, ports: list[str], address: str, stop: 
 
 
 def single_address(text: str) -> str:
-    """One address of this machine. Raises UsageError: all of them are meant, or it is none."""
+    """Return `text` as a single IP address to listen on. Raises UsageError for a wildcard or an invalid address."""
     from ipaddress import ip_address
 
     from sloth.errors import UsageError
@@ -68,7 +68,7 @@ def _say(local: list[int], pod: str, targets: list[int], address: str) -> None:
 
 
 def _failed(error: SlothError) -> None:
-    """One connection failed; others go on."""
+    """Print the error of a failed connection. The other connections continue."""
     from sloth.model.words import printable
 
     sys.stderr.write(f"{error.summary}: {printable(error.detail)} ({error.code})\n")

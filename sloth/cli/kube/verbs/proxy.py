@@ -71,7 +71,7 @@ def proxy(target: KubeTarget, *, port: Port = 8001, address: Address = "127.0.0.
 
 
 def serve(target: KubeTarget, port: int, address: str, chosen: Filter, stop: threading.Event | None = None) -> Outcome:
-    """The verb without its command line; `stop` ends it. Raises SlothError."""
+    """Serve the cluster's API on a local port until Ctrl-C or until `stop` is set. Raises SlothError."""
     import sys
 
     address = single_address(address)
@@ -160,4 +160,4 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.flush()
 
     def log_message(self, format: str, *args: object) -> None:
-        """Say nothing: the audit log has the changes."""
+        """Suppress the request log, because the audit log already records the changes."""

@@ -1,4 +1,4 @@
-"""`sloth kube auth reconcile`: add the rules and subjects of RBAC manifests to what the cluster has."""
+"""`sloth kube auth reconcile`: adds the rules and subjects of RBAC manifests to the cluster's roles and bindings."""
 
 from __future__ import annotations
 

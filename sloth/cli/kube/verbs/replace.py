@@ -1,4 +1,4 @@
-"""`sloth kube replace`: objects of manifests in place of those that exist."""
+"""`sloth kube replace`: replaces existing objects with the objects in manifests."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def _select(client: Client, item: Object) -> Selected:
 
 
 def _warn_of_recreation(target: KubeTarget, client: Client, found: Sequence[Manifest], forcing: Forcing) -> None:
-    """Print the losses of all objects before the first one goes. They share one search."""
+    """Warn of what recreating the objects would lose, before the first deletion. One search covers all objects."""
     selected = []
     successors = []
     for manifest in found:

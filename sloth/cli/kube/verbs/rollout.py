@@ -1,4 +1,4 @@
-"""`sloth kube rollout`: how far an update is, what there was before, and back to it."""
+"""`sloth kube rollout`: shows the status and the revisions of workloads, and undoes, restarts or pauses rollouts."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def _change(
     *,
     wait: float = 0.0,
 ) -> Outcome:
-    """Act on all objects, then wait for each. `act` returns the word for what it did."""
+    """Call `act` for every selected object, then wait for each rollout. `act` returns the result to print."""
     results, dry_run = writing.results(target), writing.dry_run != "none"
     refuse_if({"a dry run has no object to print": dry_run and writing.form not in ("", "name")}, "leave --output out")
     changed: list[Selected] = []
@@ -156,7 +156,10 @@ def _change(
 
 
 def _wait(target: KubeTarget, client: Client, each: Selected, timeout: float | None) -> str:
-    """The line that says how far the rollout is. Raises KubernetesError if it is not complete in time; None only looks."""
+    """Wait for the rollout and return its status line. Raises KubernetesError on timeout.
+
+    If `timeout` is None, the status is read once.
+    """
     kind, namespace, name = each.place
     state = client.rollout.status(kind, name, namespace, seconds=timeout or 0, say=lambda text: target.say(cell(text)))
     item = client.get(kind, name, namespace)
@@ -166,7 +169,7 @@ def _wait(target: KubeTarget, client: Client, each: Selected, timeout: float | N
 
 
 def _check_revision(client: Client, each: Selected, expected: int) -> None:
-    """Raise KubernetesError if another rollout has overtaken the one that is meant."""
+    """Raise KubernetesError if the latest revision is not `expected`, because another rollout has superseded it."""
     if not expected:
         return
     found = client.rollout.history(each.resource, each.name, each.namespace)

@@ -1,4 +1,4 @@
-"""`sloth kube run`: a pod with one container, and this terminal in it if that is wanted."""
+"""`sloth kube run`: creates a pod with one container, and optionally attaches the terminal."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ Pull = Annotated[Literal["", "Always", "IfNotPresent", "Never"], Option("--image
 
 
 class PodOptions(msgspec.Struct, OptionGroup, frozen=True):
-    """What the pod is made of."""
+    """The options that define the new pod."""
 
     image: Annotated[str, Option("--image", metavar="IMAGE", help="Image of the container.")]
     env: Env = None
@@ -41,7 +41,7 @@ class PodOptions(msgspec.Struct, OptionGroup, frozen=True):
     keep_stdin: Annotated[bool, Option("--leave-stdin-open", help="Keep the container's stdin open after detaching.")] = False
 
     def pod(self, name: str, words: list[str] | None, attaching: Attaching) -> Object:
-        """The pod. Raises UsageError."""
+        """Build the pod's manifest. Raises UsageError."""
         check_image(self.image, _HINT)
         optional = {
             "imagePullPolicy": self.pull,
@@ -101,7 +101,7 @@ def run(
 
 
 def _exit_code(client: Client, name: str, *, wait: bool) -> int:
-    """That of a container which is not started again, else 0."""
+    """Wait for the container to end and return its exit code. Return 0 if it always restarts or `wait` is false."""
     if not wait or client.get("pods", name)["spec"].get("restartPolicy") == "Always":
         return 0
     pod = client.wait("pods", name, until=lambda item: item["status"].get("phase") in ("Succeeded", "Failed"), seconds=60)[0]

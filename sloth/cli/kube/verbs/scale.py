@@ -1,4 +1,4 @@
-"""`sloth kube scale`: how many replicas."""
+"""`sloth kube scale`: sets the number of replicas of a workload."""
 
 from __future__ import annotations
 

@@ -153,7 +153,7 @@ def set_subject(
 
 
 def pod_spec(item: Object) -> Object:
-    """The spec of a pod, or that in a workload's template. Raises UsageError."""
+    """Return the spec of a pod, or the pod spec in a workload's template. Raises UsageError."""
     spec: Any = item
     for step in _POD_SPECS.get(item["kind"], ("spec", "template", "spec")):
         spec = spec.get(step) if isinstance(spec, dict) else None

@@ -29,7 +29,7 @@ _HINT = "sloth kube set env --help"
 
 
 class Variables(msgspec.Struct, OptionGroup, frozen=True):
-    """Variables that options give."""
+    """The options that supply environment variables: --env, --from, --keys and --prefix."""
 
     pairs: Annotated[
         list[str] | None, Option("--env", "-e", metavar="NAME=VALUE", help="A change, or - for lines from stdin; repeatable.")
@@ -47,7 +47,7 @@ class Variables(msgspec.Struct, OptionGroup, frozen=True):
                 yield from (text for line in lines if "=" in (text := line.partition("#")[0].strip()))
 
     def references(self, target: KubeTarget) -> list[Object]:
-        """Variables that refer to the keys of --from. Raises UsageError, ApiError."""
+        """Return variables that refer to the keys of the ConfigMap or Secret in --from. Raises UsageError, ApiError."""
         if not self.source:
             return []
         kind, _, name = self.source.partition("/")
@@ -126,7 +126,10 @@ def set_env(
 
 
 def _update(container: Object, variables: Sequence[Object], removed: Collection[str], *, overwrite: bool) -> bool:
-    """Replace variables in their places and append new ones, where $(NAME) can refer to the others. True if it changed."""
+    """Update the container's variables, and return whether they changed.
+
+    Existing variables keep their position; new variables come last, so that $(NAME) can refer to the others.
+    """
     old = container.get("env") or []
     wanted = {each["name"]: each for each in variables}
     taken = [each["name"] for each in old if wanted.get(each["name"], each) != each]

@@ -43,7 +43,7 @@ def taint(target: KubeTarget, words: Words, *, overwrite: Overwrite = False, sel
 
 
 def _read(word: str) -> dict[str, str]:
-    """Raises UsageError."""
+    """Parse a taint argument: KEY=VALUE:EFFECT, KEY:EFFECT- or KEY-. Raises UsageError."""
     found = _TAINT.fullmatch(word)
     if not found or not (found["gone"] or found["effect"]):
         raise UsageError(
@@ -56,7 +56,10 @@ def _read(word: str) -> dict[str, str]:
 
 
 def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool) -> list[Object]:
-    """The taints after the changes. Raises UsageError: one is set already, or not there to be removed."""
+    """Return the node's taints after the changes.
+
+    Raises UsageError if a new taint is already set or a removed one is not found.
+    """
     taints: list[Object] = list((node.get("spec") or {}).get("taints") or ())
     added: list[Object] = []
     for each in changes:
@@ -76,6 +79,6 @@ def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool
 
 
 def _word(changes: Sequence[dict[str, str]]) -> str:
-    """What kubectl says of it."""
+    """Return the result that kubectl prints for the changes: `tainted`, `untainted` or `modified`."""
     kinds = {bool(each["gone"]) for each in changes}
     return "modified" if len(kinds) == 2 else "untainted" if True in kinds else "tainted"

@@ -1,4 +1,4 @@
-"""`sloth kube top`: what nodes and pods use."""
+"""`sloth kube top`: shows the CPU and memory usage of nodes and pods."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def top(
 
 
 def _named(found: Sequence[Usage], names: Sequence[str], word: str) -> Sequence[Usage]:
-    """Those with these names, all without. Raises KubernetesError: of one of them nothing is known."""
+    """Return the entries with these names, or all if `names` is empty. Raises KubernetesError if a name has no metrics."""
     missing = sorted(set(names) - {each.name for each in found if each.measured})
     if missing:
         raise KubernetesError(

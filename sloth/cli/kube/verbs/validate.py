@@ -1,4 +1,4 @@
-"""`sloth kube validate`: manifests against the schemas of the cluster, and against the server itself."""
+"""`sloth kube validate`: checks manifests against the cluster's schemas and with a server-side dry run."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def validate(target: KubeTarget, *, given: ManifestOptions, local: Local = False
 
 
 def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Outcome:
-    """The verb without its command line. Raises SlothError."""
+    """Check manifests against the cluster's schemas and, unless `local`, with a server-side dry run. Raises SlothError."""
     from sloth.cli.kube.sources import manifests, require_objects
     from sloth.files.paths import cache_dir
     from sloth.kube.applying.manifests import for_apply

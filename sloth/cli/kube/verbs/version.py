@@ -1,4 +1,4 @@
-"""`sloth kube version`: of sloth and of the cluster."""
+"""`sloth kube version`: shows the versions of sloth and of the cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sloth kube wait`: until objects are ready, have a condition or a value, exist, or are gone."""
+"""`sloth kube wait`: waits until objects are ready, have a condition or a value, exist, or are deleted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`sloth kube with`: any program on a cluster, with sloth's credentials and route."""
+"""`sloth kube with`: runs any program against a cluster, with sloth's credentials and route."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where Envoy sends requests.
+"""Builds Envoy's clusters, which are the upstreams to which Envoy sends requests.
 
 Endpoints stand in the clusters themselves. A file for each service (EDS) would take one inotify instance each, of which a
 user has 128: the 129th service would end the gateway.
@@ -21,7 +21,7 @@ _IDLE_SECONDS = 4  # uvicorn closes a kept connection after 5 s, and a request s
 def service_cluster(
     service: str, endpoints: Sequence[tuple[str, int]], breaker: Breaker, versions: tuple[str, ...] = ()
 ) -> Message:
-    """A service with its circuit breaker. A 500 does not count as a failure: any caller may be able to cause one."""
+    """Build a service's cluster with its circuit breaker. A 500 is no failure, as any caller may be able to cause one."""
     most = breaker.max_requests
     options = typed(
         _HTTP_OPTIONS,
@@ -50,12 +50,12 @@ def service_cluster(
 
 
 def socket_cluster(name: str, path: str) -> Message:
-    """A server at a Unix socket."""
+    """Build the cluster of a server on a Unix socket."""
     return _cluster(name, [{"pipe": {"path": path}}])
 
 
 def own_clusters(place: Place, settings: GatewaySettings) -> list[Message]:
-    """The cache, the collector of traces, and the issuer's keys."""
+    """Build the gateway's own clusters: the cache, the trace collector, and the server of the issuer's keys."""
     otlp, jwt = settings.otlp_endpoint, settings.jwt
     return [
         socket_cluster(common.CACHE_CLUSTER, place.cache_socket),
@@ -65,7 +65,7 @@ def own_clusters(place: Place, settings: GatewaySettings) -> list[Message]:
 
 
 def _remote_cluster(name: str, url: str, place: Place) -> Message:
-    """A server by its name. Envoy verifies a certificate only if it is told against what."""
+    """Build the cluster of a server by its DNS name. Envoy verifies a certificate only if it is given CAs and a name."""
     parts = urlsplit(url)
     host, secure = parts.hostname or "", parts.scheme == "https"
     cluster = _cluster(name, [address(host, parts.port or (443 if secure else 80))])

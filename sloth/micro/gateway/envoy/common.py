@@ -22,7 +22,7 @@ CERTIFICATE, CLIENT_CA, TRUSTED_CAS = "certificate.json", "client-ca.json", "tru
 
 @dataclass(frozen=True)
 class Place:
-    """Where a gateway has its files and listens. Without `status_port` it has no port for probes."""
+    """A gateway's directory and listening address. Without `status_port`, the gateway has no port for probes."""
 
     folder: Path
     host: str
@@ -31,7 +31,7 @@ class Place:
 
     @property
     def admin_socket(self) -> str:
-        """Envoy's admin interface has no port."""
+        """The Unix socket of Envoy's admin interface, which has no TCP port."""
         return str(self.folder / "admin.sock")
 
     @property
@@ -40,12 +40,12 @@ class Place:
         return str(self.folder / "cache.sock")
 
     def watch(self, name: str) -> Message:
-        """A source of configuration: Envoy reads the file again when another is renamed over it."""
+        """Return a config source for a file, which Envoy reads again when another file is renamed over it."""
         return {"resource_api_version": "V3", "path_config_source": {"path": str(self.folder / name)}}
 
 
 def typed(kind: str, /, **fields: Any) -> Message:
-    """A message with its type, which is given without `envoy.`."""
+    """Build a message with its `@type`. `kind` is given without the prefix `envoy.`."""
     return {"@type": f"type.googleapis.com/envoy.{kind}", **fields}
 
 
@@ -55,21 +55,21 @@ def extension(name: str, kind: str, /, **fields: Any) -> Message:
 
 
 def address(host: str, port: int) -> Message:
-    """A TCP address. `::` takes IPv4 too."""
+    """Build a TCP socket address. `::` accepts IPv4 too."""
     return {"socket_address": {"address": host, "port_value": port, **({"ipv4_compat": True} if host == "::" else {})}}
 
 
 def duration(seconds: float) -> str:
-    """As protobuf writes one."""
+    """Format seconds as a protobuf duration."""
     return f"{seconds:.3f}s"
 
 
 def set_header(name: str, text: str) -> Message:
-    """Envoy reads `%` in a value as the start of a command."""
+    """Build the option that sets a header. `%` is escaped, because Envoy reads it as the start of a command."""
     return {"header": {"key": name, "value": text.replace("%", "%%")}, "append_action": "OVERWRITE_IF_EXISTS_OR_ADD"}
 
 
 def cluster_name(service: str, versions: tuple[str, ...] = ()) -> str:
-    """Neither a namespace nor a Service has `_` in its name."""
+    """Return the name of a service's Envoy cluster. The separator `_` occurs in no name of a namespace or Service."""
     # Clusters are loaded before routes. Under one name, new pods would get requests by the old rules meanwhile.
     return "_".join((service.replace("/", "_"), *versions))

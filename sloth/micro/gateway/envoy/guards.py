@@ -1,4 +1,4 @@
-"""Tokens and roles in Envoy: the filters that verify them, and what each route asks of those."""
+"""Builds the Envoy filters that verify tokens and roles, and each route's requirements for those filters."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def jwt_filter(jwt: Jwt | None) -> Message:
 
 
 def issuers_filter(issuers: Mapping[str, Jwt]) -> Message:
-    """The filter for the issuers of single services. It has its own file, so that a new key closes no connection."""
+    """Build the filter for the services' own issuers. The filter has its own file, so that a new key closes no connection."""
     return typed("config.core.v3.TypedExtensionConfig", **extension(common.ISSUERS, JWT_TYPE, **_describe_issuers(issuers)))
 
 
@@ -67,7 +67,7 @@ def _provider(jwt: Jwt) -> Message:
 
 
 def describe_login(route: Route) -> Message:
-    """What login.lua needs to know of a route; nothing where it need not run."""
+    """Return the route's metadata for login.lua, or an empty message if the script need not run."""
     login, optional = route.rules.login or BEARER, route.rules.auth == "optional"
     may_be_forged = login.cookie and (route.websocket or route.method not in SAFE_METHODS)
     if not (optional or may_be_forged or (route.needs_token and login != BEARER)):

@@ -1,4 +1,4 @@
-"""How Envoy starts and listens, and the filters that every request passes."""
+"""Builds Envoy's bootstrap configuration, its listeners, and the filters that every request passes."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ _LOG_FIELDS = {
 
 
 def bootstrap(place: Place) -> Message:
-    """What Envoy reads at its start. It does not depend on the settings."""
+    """Build the configuration that Envoy reads at start. The bootstrap does not depend on the settings."""
     connections = extension(
         "envoy.resource_monitors.global_downstream_max_connections",
         "resource_monitors.downstream_connections.v3.DownstreamConnectionsConfig",
@@ -104,7 +104,7 @@ def _untyped(message: Message) -> Message:
 
 
 def _status_listener(place: Place) -> Message:
-    """The cluster behind the readiness probe exists once all routes are loaded."""
+    """Build the listener for probes and metrics. The readiness probe's cluster exists only once all routes are loaded."""
     routes = [
         {"match": {"path": pod.LIVE_PATH}, "direct_response": {"status": 200}},
         admin_route(pod.READY_PATH, "/ready", common.READY_CLUSTER),
@@ -121,7 +121,7 @@ def _status_listener(place: Place) -> Message:
 
 
 def public_listener(place: Place, settings: GatewaySettings) -> Message:
-    """It depends on the settings alone: a change closes its connections, one by one."""
+    """Build the public listener. It depends only on the settings, because a change closes its connections one by one."""
     manager = extension(
         "http",
         _MANAGER,
@@ -163,7 +163,10 @@ def public_listener(place: Place, settings: GatewaySettings) -> Message:
 
 
 def _filters(place: Place, settings: GatewaySettings) -> list[Message]:
-    """Guards come before the limit, which strangers must not use up, and before the cache. Routes enable what they need."""
+    """Build the HTTP filter chain, from which each route enables what it needs.
+
+    Guards come before the cache, and before the rate limit, which strangers must not use up.
+    """
     optional = [
         _lua(common.COOKIES, "cookies.lua"),
         _lua(common.LOGIN, "login.lua"),
@@ -182,7 +185,7 @@ def _filters(place: Place, settings: GatewaySettings) -> list[Message]:
 
 
 def _lua(name: str, file: str) -> Message:
-    """The scripts are constant. What users wrote reaches them as metadata of the route."""
+    """Build a Lua filter. The scripts are constant; user input reaches them only as route metadata."""
     source = files(__package__).joinpath(file).read_text(encoding="utf-8")
     return extension(name, "filters.http.lua.v3.Lua", default_source_code={"inline_string": source}, clear_route_cache=False)
 
@@ -192,7 +195,9 @@ def _discovered(name: str, source: Message, kind: str) -> Message:
 
 
 def limit_filter(rates: Iterable[tuple[int, int]]) -> Message:
-    """One bucket for each route and caller, created on first use. In the routes, every change would refill them.
+    """Build the rate limit filter, with one bucket per route and caller, created on first use.
+
+    Buckets defined in the routes would be refilled by every change.
 
     Each kind of limit has its own store, so that invented header values push out no bucket of an address.
     """
@@ -243,7 +248,7 @@ def _drop_identity_headers(settings: GatewaySettings) -> Message:
 
 
 def _error_mappers(settings: GatewaySettings) -> list[Message]:
-    """Envoy's own answers get the services' format, or that of `error_body`."""
+    """Build the mappers that give Envoy's own error responses the services' format, or the format of `error_body`."""
     faults = {status: Fault(status, detail) for status, detail in _ERRORS.items()}
     forged = Fault(403, CROSS_SITE, code="cross-site")
     cases = [
@@ -280,7 +285,7 @@ def _has_status(status: int) -> Message:
 
 
 def _tracing(settings: GatewaySettings) -> Message:
-    """Without a collector, requests still get a trace id for the logs."""
+    """Build the tracing configuration. Without a collector, requests still get a trace id for the logs."""
     base = settings.otlp_endpoint.rstrip("/") or "http://nowhere"  # Envoy insists on an exporter; its cluster is then empty
     exporter = {"http_uri": {"uri": f"{base}/v1/traces", "cluster": common.OTLP_CLUSTER, "timeout": "5s"}}
     tracer = typed("config.trace.v3.OpenTelemetryConfig", service_name="gateway", http_service=exporter)
@@ -314,7 +319,10 @@ def _tls(place: Place, tls: Tls) -> Message:
 
 
 def tls_secrets(tls: Tls) -> dict[str, Message]:
-    """By file name. Envoy reads a certificate again when something is renamed in its folder, as the kubelet does for a Secret."""
+    """Map file names to Envoy's TLS secrets.
+
+    Envoy reloads a certificate when a file is renamed in its directory, as the kubelet does for a Secret.
+    """
     kind = "extensions.transport_sockets.tls.v3.Secret"
     pair = {"certificate_chain": {"filename": tls.cert}, "private_key": {"filename": tls.key}}
     secrets = {common.CERTIFICATE: typed(kind, name="certificate", tls_certificate=pair)}

@@ -41,13 +41,16 @@ _ALL = {"prefix": "/"}
 
 
 def retry_policy(route: Route) -> tuple[int, str]:
-    """How often and when a request is sent again: one that may have arrived, only if its method is idempotent."""
+    """Return the number of retries and Envoy's retry conditions.
+
+    A request that may have arrived is retried only if its method is idempotent.
+    """
     count = _DEFAULT_RETRIES if route.rules.retries is None else route.rules.retries
     return count, f"{_NEVER_SENT},reset,retriable-status-codes" if route.method in _IDEMPOTENT else _NEVER_SENT
 
 
 def route_configuration(table: Table, settings: GatewaySettings, pages: Mapping[tuple[str, ...], Pages]) -> Message:
-    """One virtual host for each entry of `hosts`, even without routes, and one for all other names."""
+    """Build the route configuration: one virtual host per entry of `hosts`, even without routes, and one for other names."""
     return typed(
         "config.route.v3.RouteConfiguration",
         name="routes",
@@ -60,7 +63,7 @@ def route_configuration(table: Table, settings: GatewaySettings, pages: Mapping[
 
 
 def _virtual_host(hosts: tuple[str, ...], table: Table, settings: GatewaySettings, pages: Pages) -> Message:
-    """A branch that does not match hands on to the next: a shorter prefix, the answer 405, an owned prefix, then 404."""
+    """Build a virtual host. Matching falls through in order: a shorter prefix, status 405, an owned prefix, then 404."""
     cached = {each.route.service for each in table.served if each.route.rules.cache}
     leaves: dict[str, list[Leaf]] = defaultdict(list)
     for each in (*table.accepted, *table.implied):
@@ -109,7 +112,7 @@ def _virtual_host(hosts: tuple[str, ...], table: Table, settings: GatewaySetting
 
 
 def _owned_leaves(table: Table, settings: GatewaySettings, cached: set[str], *, websocket: bool) -> list[Leaf]:
-    """Match each owned prefix: first its closed paths, then by method. No request is handed on to a shorter prefix."""
+    """Build a matcher for each owned prefix: closed paths first, then by method. Nothing falls through to a shorter prefix."""
     always = _header_is(":path", _ALL)
     leaves: list[Leaf] = []
     for each in table.owned:
@@ -135,7 +138,7 @@ def _owned_leaves(table: Table, settings: GatewaySettings, cached: set[str], *, 
 
 
 def admin_route(path: str, target: str, cluster: str = common.ADMIN_CLUSTER) -> Message:
-    """One page of the admin interface, to read."""
+    """Build a read-only route to one page of Envoy's admin interface."""
     match = {"path": path, "headers": [{"name": ":method", "string_match": {"exact": "GET"}}]}
     return {"name": path, "match": match, "route": {"cluster": cluster, "prefix_rewrite": target}}
 
@@ -187,7 +190,7 @@ def _action(routes: list[Message]) -> Message:
 
 
 def _answer(status: int, match: Message = _ALL) -> Message:
-    """A route to nowhere, whose name gives the error its status: the CORS filter would pass a direct response by."""
+    """Build a route to no cluster, whose name sets the error's status. The CORS filter would skip a direct response."""
     return {"name": f"refused {status}", "match": match, "route": {"cluster": "_none"}}
 
 
@@ -197,7 +200,7 @@ def _refuse_method(allowed: list[str]) -> Message:
 
 
 def _wrong_method(table: Table, settings: GatewaySettings) -> Iterator[Leaf]:
-    """For each known path, the answer to a method that it does not take."""
+    """For each known path, yield the response to a method that the path does not accept."""
     served, index = [each.route for each in table.accepted], PathIndex[Route]()
     for route in served:
         index.add(route.path, route)
@@ -222,7 +225,7 @@ def _cors(cors: Cors, settings: GatewaySettings) -> Message:
 
 
 def _routes(accepted: Accepted, settings: GatewaySettings, service_is_cached: bool, table: Table) -> list[Message]:
-    """What is refused at once, and then the way to the service."""
+    """Build Envoy's routes for one accepted route: first the immediate refusals, then the route to the service."""
     route, chain = accepted.route, merge_chain(accepted.route, settings)
     routes = [_answer(404, {"prefix": f"{route.prefix}/-/"})] if route.prefix else []
     for hidden in accepted.hidden:
@@ -292,7 +295,7 @@ def _describe_limit(route: Route, name: str) -> Message:
 
 
 def _adapt_to_owner(forward: Message, route: Route, chain: Chain, settings: GatewaySettings) -> None:
-    """Tell the app who calls, and pass its uploads on as they arrive."""
+    """Adjust a route in an owned prefix: send the caller's address to the app, and stream uploads without buffering."""
     headers = forward["request_headers_to_add"]
     headers.append({"header": {"key": CLIENT_HEADER, "value": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"}})
     if route.prefix:
@@ -307,7 +310,7 @@ def _adapt_to_owner(forward: Message, route: Route, chain: Chain, settings: Gate
 
 
 def _total_timeout(route: Route, settings: GatewaySettings) -> float:
-    """Return the seconds for the whole answer; 0 if it may go on for ever."""
+    """Return the timeout in seconds for the whole response, or 0 for no limit."""
     if route.websocket or (route.in_owned_prefix and not route.rules.timeout):
         return 0
     return parse_duration(route.rules.timeout or settings.timeout)

@@ -1,4 +1,4 @@
-"""The work of `sloth backup drill`. Of the real cluster it reads the record and the backups, and writes only its result."""
+"""Implements `sloth backup drill`. It reads the real cluster's state and backups, and writes only the drill's result."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class DrillRequest:
 
 
 def drill_backup(options: Options, request: DrillRequest) -> Outcome:
-    """Restore a backup into a copy, report, and delete the copy. Raises SlothError if this machine cannot drill it."""
+    """Restore a backup into a drill cluster, report, and delete that cluster. Raises SlothError if this machine cannot run it."""
     started = time.monotonic()
     source = known_spec(options)
     cluster = source.spec.name
@@ -79,7 +79,7 @@ def drill_backup(options: Options, request: DrillRequest) -> Outcome:
 
 
 def delete_copy(options: Options) -> Outcome:
-    """Delete what `--keep` or a killed drill has left. Raises SlothError."""
+    """Delete the drill cluster that `--keep` or a killed drill has left. Raises SlothError."""
     cluster = cluster_name(options)
     copy = CopyCluster.of(options, cluster)
     found = copy.exists()
@@ -92,7 +92,7 @@ def delete_copy(options: Options) -> Outcome:
 
 
 def _run(options: Options, request: DrillRequest, copy: CopyCluster, place: Place, result: DrillResult) -> None:
-    """Fill the result, also with the failure of the restore. Raises the errors that say nothing about the backup."""
+    """Run the drill and fill in `result`, including a failed restore. Raises the errors that say nothing about the backup."""
     images = ImageSources(KeptImages(data_root(options), result.manifest.cluster).read(), mirror_dir(), pull=request.pull)
     try:
         drill_copy(options, copy, place, result, images=images, wait=request.timeout, keep=request.keep)
@@ -107,13 +107,13 @@ def _run(options: Options, request: DrillRequest, copy: CopyCluster, place: Plac
 
 
 def _note_architectures(record: Record, own: str) -> list[str]:
-    """Name the nodes' other architectures, whose images and binaries the copy has not run."""
+    """Return a note for each other architecture of the nodes, whose images and binaries the drill has not run."""
     others = sorted({record.architecture(lease.name) for lease in record.leases} - {own}) if own else []
     return [f"note: the copy ran on {own}, so images and binaries for {other} were not tried" for other in others]
 
 
 def _for_real_cluster(error: SlothError, copy: CopyCluster) -> SlothError:
-    """Replace a hint that was meant for the copy. Typed here, `sloth up` or a restore would change the real cluster."""
+    """Replace a hint that was meant for the drill cluster. Typed here, `sloth up` or a restore would change the real cluster."""
     if "sloth " in error.hint and not error.hint.startswith(("sloth doctor", "sloth mirror", "sloth explain")):
         error.hint = "sloth backup drill"
     if error.hint == "sloth doctor --fix":  # alone, it would check the providers of the real cluster
@@ -131,7 +131,7 @@ def _clean_up(copy: CopyCluster, *, keep: bool) -> None:
 
 
 def _check_catalogue(rows: Sequence[Row], manifest: Manifest, *, named: bool) -> list[Check]:
-    """Name the flaws of the backup. A newer one that cannot be used fails the drill, although an older one is restored."""
+    """Return checks for the backup's flaws. An unusable newer backup fails the drill, although an older backup is restored."""
     checks = []
     for row in rows:
         if row.taken > manifest.taken and row.problem and not named:
@@ -152,7 +152,7 @@ def _describe_plan(result: DrillResult, request: DrillRequest) -> list[str]:
 
 
 def _save(options: Options, cluster: str, drill: LastDrill) -> tuple[str, ...]:
-    """Record the result, with the lock for just that moment. Return a warning if that is not possible."""
+    """Save the drill's result in the state, holding the lock only for that. Return a warning if saving fails."""
     try:
         state = state_of(options, cluster)
         state.lock("drill")

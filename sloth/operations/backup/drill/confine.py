@@ -1,4 +1,4 @@
-"""Phase: keep the backup's pods from leaving the copy, before any of them can start.
+"""Phase: keep the backup's pods from escaping the drill cluster, before any pod can start.
 
 The copy's scheduler and controller manager elect their leaders with leases that they may not read. So they do nothing until
 this phase, once its policy is in force, gives them that right.
@@ -32,7 +32,7 @@ _NOBODY = {"namespace": POLICY, "name": "held-back"}  # a claim that does not ex
 
 @dataclass
 class ConfinePods:
-    """Fill `host_claims`, and `held` with the pods of the backup that were waiting for a node and get none."""
+    """A phase that confines pods. It fills `host_claims`, and `held` with the backup's pending pods that may not get a node."""
 
     distribution: Distribution
     node: str
@@ -41,12 +41,12 @@ class ConfinePods:
     title: str = "Confine pods"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises MachinesError."""
+        """Confine the pods through the Kubernetes API. Raises MachinesError."""
         yield (yield from with_kubeconfig(api_order("confine pods", None, cluster, self.confine), self.distribution, cluster))
         return cluster
 
     def confine(self, client: Client, _say: object = None) -> bool:
-        """Raises MachinesError: a failure here says nothing about the backup."""
+        """Enforce the admission policy, then let pods start. Raises MachinesError: a failure says nothing about the backup."""
         client.maintenance.wait_for_api()
         try:
             self._reserve_host_paths(client)
@@ -61,7 +61,7 @@ class ConfinePods:
         return True
 
     def _reserve_host_paths(self, client: Client) -> None:
-        """Note the claims of such volumes, and let no further claim get one."""
+        """Record the PVCs that have host-path volumes, and keep any further PVC from binding to such a volume."""
         volumes = {item["metadata"]["name"]: item for item in client.each("persistentvolumes") if is_host_path(item)}
         for name, volume in volumes.items():
             if claim := volume["spec"].get("claimRef"):
@@ -70,7 +70,10 @@ class ConfinePods:
                 client.patch("persistentvolumes", name, {"spec": {"claimRef": _NOBODY}})
 
     def _delete_waiting_pods(self, client: Client) -> None:
-        """The policy sees only new pods. Those of the cluster's own nodes never start here."""
+        """Delete the pending pods that could escape, because the policy checks only new pods.
+
+        Pods that are bound to the real cluster's nodes never start here.
+        """
         for pod in client.list("pods", "*"):
             meta, node = pod["metadata"], text(part(pod, "spec"), "nodeName")
             name = f"{meta['namespace']}/{meta['name']}"

@@ -1,4 +1,4 @@
-"""The throw-away cluster of a drill: its name, its private folder with a state of its own, and its deletion."""
+"""The throw-away cluster of a drill: its name, its private directory with a separate state, and its deletion."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _NODE_DISK = 2 * _GIB  # for the node's image and its etcd
 
 @dataclass(frozen=True)
 class CopyCluster:
-    """The copy of one cluster. `home` outlives it, with the lock and the log of the last drill."""
+    """The throw-away copy of one cluster. The directory `home` outlives the copy, and holds the lock and the last drill's log."""
 
     home: Path
 
@@ -46,7 +46,7 @@ class CopyCluster:
 
     @property
     def name(self) -> str:
-        """The same for each drill, so that the next one finds what a killed one has left. No user chooses such a name."""
+        """A name that no user would choose. It is the same for each drill, so a drill finds what a killed drill has left."""
         return f"drill-{hashlib.sha256(os.fsencode(self.home)).hexdigest()[:12]}"
 
     @property
@@ -59,7 +59,10 @@ class CopyCluster:
 
     @property
     def certificate(self) -> Path:
-        """With its key. The API's port demands it, because the copy accepts logins that production has revoked since."""
+        """The file with the client certificate and its key.
+
+        The API's port requires it, because the drill cluster accepts logins that production has since revoked.
+        """
         return self.folder / "entry.pem"
 
     @property
@@ -67,13 +70,13 @@ class CopyCluster:
         return self.home / "drill.log"
 
     def options(self, given: Options) -> Options:
-        """Return the options for runs on the copy. None of them selects the real cluster or its state."""
+        """Return the options for runs on the drill cluster. No option selects the real cluster or its state."""
         files = (self.folder / "sloth.yaml",)
         return replace(given, files=files, env="", cluster="", state="", state_dir=self.folder / "data", log_name="")
 
     @contextmanager
     def alone(self) -> Iterator[None]:
-        """Keep other drills of this cluster away. The system releases this lock with the process. Raises StateError."""
+        """Lock out other drills of this cluster. The system releases the lock when the process ends. Raises StateError."""
 
         def refuse() -> None:
             summary = f"another drill of {self.home.name} is running on this machine"
@@ -85,7 +88,7 @@ class CopyCluster:
             yield
 
     def prepare(self, options: Options, source: Loaded, record: Record) -> None:
-        """Write the copy's spec, pins and record. That has only what opens the backups, as after `sloth down`."""
+        """Write the drill cluster's spec, pins and state. The state has only what opens the backups, as after `sloth down`."""
         document = copy_document(self.name, source, choose_memory() >> 20, self.certificate)
         pins = lock_path(source)
         with explain_write_errors(self.folder):
@@ -102,17 +105,17 @@ class CopyCluster:
             state.unlock()
 
     def exists(self) -> bool:
-        """Tell whether anything of it is left. Raises MachinesError if Docker does not answer."""
+        """Return whether anything is left of the drill cluster. Raises MachinesError if Docker does not respond."""
         return bool(self._machines().leftovers()) or self.folder.exists()
 
     def save_log(self) -> None:
-        """Keep the log of the copy's run beside its folder."""
+        """Save the log of the drill cluster's last run next to its directory."""
         for log in sorted(self.folder.glob("data/logs/*/*.log"))[-1:]:
             with explain_write_errors(self.home):
                 replace_file(self.log, log.read_bytes())
 
     def delete(self) -> None:
-        """Delete its containers and its folder. Needs neither its spec nor its record. Raises MachinesError, StateError."""
+        """Delete the containers and the directory. Needs neither the spec nor the state. Raises MachinesError, StateError."""
         machines = self._machines()
         try:
             machines.destroy()
@@ -132,7 +135,7 @@ class CopyCluster:
 
 
 def choose_memory() -> int:
-    """Return the copy's limit in bytes: half of this machine's, so that a large cluster's pods cannot take it all."""
+    """Return the drill cluster's memory limit in bytes: half of this machine's, so a large cluster's pods cannot take it all."""
     return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
 
 

@@ -1,4 +1,4 @@
-"""The spec of a drill's copy: one isolated local node, with what the backup's data needs from the cluster's spec.
+"""Builds the spec of a drill cluster: one isolated local node, with the settings that the backup's data needs.
 
 Fields are taken by name. So none that reaches outside, such as backups, DNS, links or commands for hosts, is ever copied.
 """
@@ -21,7 +21,7 @@ _API_FLAGS = ("feature-gates", "runtime-config", "service-node-port-range")  # t
 
 
 def minimal_document(name: str) -> dict[str, Any]:
-    """Return the least spec of a copy, which is enough to delete it."""
+    """Return the smallest spec of a drill cluster, which is enough to delete that cluster."""
     # No pod of the backup may name the node: it would start without the scheduler.
     pool = {"name": f"drill-{secrets.token_hex(4)}", "role": "control-plane", "provider": PROVIDER, "count": 1}
     spec = {"providers": {PROVIDER: {"isolated": True}}, "pools": [pool]}
@@ -29,7 +29,7 @@ def minimal_document(name: str) -> dict[str, Any]:
 
 
 def copy_document(name: str, source: Loaded, mebibytes: int, certificate: Path) -> dict[str, Any]:
-    """Return the spec of a copy of `source` that may use so much memory, and admits only clients with that certificate."""
+    """Return the spec of a copy of `source` that may use `mebibytes` of memory, and allows only clients with `certificate`."""
     spec = source.spec
     document = minimal_document(name)
     document["spec"]["providers"][PROVIDER]["entryCertificate"] = str(certificate)
@@ -68,7 +68,7 @@ def _elect_later(part: str) -> dict[str, str]:
 
 
 def _merge_labels(spec: ClusterSpec) -> dict[str, str]:
-    """Give the node the labels of all pools, for the selectors of pods. Of two values, that of the first worker pool wins."""
+    """Merge the labels of all pools, so that the node matches the pods' selectors. In a conflict, the first worker pool wins."""
     labels = dict(spec.labels)
     for pool in reversed(sorted(spec.pools, key=lambda pool: pool.role != "worker")):
         labels |= pool.labels

@@ -1,4 +1,4 @@
-"""Which pods could leave a drill's copy, whose node is a container on this machine's kernel.
+"""Determines which pods could escape from a drill cluster, whose node is a container on this machine's kernel.
 
 The rule is here twice: in Python, to name such pods, and as the admission policy that refuses them. A test compares both.
 """
@@ -35,7 +35,7 @@ def is_host_path(volume: Map) -> bool:
 
 
 def explain_escape(item: Map, host_claims: Collection[str]) -> str:
-    """Say why a pod or workload is held back; "" if it is not. `host_claims` are those of `is_host_path` volumes."""
+    """Return why a pod or workload is held back, or "" if it is not. `host_claims` are the PVCs of host-path volumes."""
     owner = controller(dict(item)) or {"kind": item["kind"], "name": item["metadata"]["name"]}
     if (item["metadata"]["namespace"], owner["kind"], owner["name"]) == _KUBE_PROXY:
         return ""

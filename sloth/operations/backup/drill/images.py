@@ -1,4 +1,4 @@
-"""Finds the images of a copy's workloads on this machine: the copy itself can reach no registry."""
+"""Finds the images of a drill cluster's workloads on this machine, because the drill cluster cannot reach any registry."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _PLACEHOLDER = "sloth.invalid/drill"  # `docker save` writes no name for an imag
 
 
 class NoImage(Exception):
-    """Its text completes the sentence `image NAME …`."""
+    """An image is not available. The message completes the sentence `image NAME …`."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ def name_on_node(image: str) -> str:
 
 @dataclass(frozen=True)
 class ImageSources:
-    """In this order: the images of `sloth images load`, the mirror, and Docker's, which with `pull` downloads what it lacks."""
+    """The sources of images, in order: `sloth images load`, the mirror, and Docker, which with `pull` downloads missing ones."""
 
     kept: Sequence[KeptImage]
     mirror: Path

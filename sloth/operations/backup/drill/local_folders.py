@@ -1,4 +1,4 @@
-"""Phase: in a drill's copy, folders of its node stand in for cloud disks, Longhorn and NFS, which it cannot reach."""
+"""Phase: replace cloud disks, Longhorn and NFS, which a drill cluster cannot reach, with directories on its node."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ _KEPT_FIELDS = ("accessModes", "capacity", "claimRef", "storageClassName")
 
 @dataclass(frozen=True)
 class UseLocalFolders:
-    """Point the volumes of these claims to folders that do not exist yet. The restore then fills them like any lost folder."""
+    """A phase that points the volumes of `claims` to new directories. The restore then fills them like any lost directory."""
 
     claims: Collection[str]
     node: str
     title: str = "Give PVCs local directories"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises SlothError if the API does not answer."""
+        """Replace the volumes. Raises SlothError if the API does not respond."""
         for item in (yield api_order("list volumes", None, cluster, list_volume_objects, changes=False)):
             volume = read_volume(item)
             if not (volume and volume.bound and volume.claim in self.claims) or has_folder(item["spec"]):

@@ -1,4 +1,4 @@
-"""Phase: write the kubeconfig of a copy, with credentials that the real cluster refuses.
+"""Phase: write the kubeconfig of a drill cluster, with credentials that the real cluster refuses.
 
 The copy has the real cluster's keys, so any certificate of it would open both. A token names its service account's uid,
 and an API server accepts it only while it has that account (kubernetes.io, "Managing Service Accounts").
@@ -28,14 +28,14 @@ _LIFETIME = 365 * 86400  # seconds
 
 @dataclass(frozen=True)
 class WriteKubeconfig:
-    """Without a token there is no file: a webhook that does not run in the copy may refuse the account."""
+    """A phase that writes the kubeconfig, if it gets a token: a webhook that does not run in the drill may refuse the account."""
 
     path: Path
     certificate: Path  # both ends of a connection to the published port show it
     title: str = "Kubeconfig of the drill cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises StateError."""
+        """Create a token, and write the kubeconfig. Raises StateError."""
         if cluster.record.kubeconfig is None:
             return cluster
         try:

@@ -1,4 +1,4 @@
-"""Phases on a drill's copy: note the pods of the backup, then start the workloads and wait for their results."""
+"""Phases on a drill cluster: record the pods of the backup, then start the workloads and wait for their results."""
 
 from __future__ import annotations
 
@@ -193,7 +193,7 @@ def _pulls_always(pod: Map) -> bool:
 
 
 def _waits_in_vain(pod: Map, workload: Workload, present: Collection[str]) -> bool:
-    """Tell whether it failed to pull, and its successor would not. The kubelet waits up to five minutes until it tries again."""
+    """Return whether a pod failed to pull, and a new pod would not fail. The kubelet waits up to five minutes to retry."""
     has_failed = any(judge_container(each).code == "image-pull" for each in list_statuses(pod))
     has_images = all(name_on_node(image) in present for image in images(part(pod, "spec")))
     successor = pod_of(workload.item) if workload.item else pod

@@ -1,4 +1,4 @@
-"""The place of the backups, as a drill's copy gets it."""
+"""A read-only view of the backup location, for a drill cluster."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from sloth.object_store.version import Version
 
 @dataclass(frozen=True)
 class ReadOnlyPlace:
-    """Refuses every change with StateError, as a bucket does whose key may only read."""
+    """A backup location that refuses every change with StateError, like a bucket whose key may only read."""
 
     _place: Place
 

@@ -1,4 +1,4 @@
-"""Restores a backup into a drill's copy with the phases of `sloth backup restore`, and checks what came back."""
+"""Restores a backup into a drill cluster with the phases of `sloth backup restore`, and checks what was restored."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from sloth.runtime.spec import load
 def drill_copy(
     options: Options, copy: CopyCluster, place: Place, result: DrillResult, *, images: ImageSources, wait: float, keep: bool
 ) -> None:
-    """Fill the result. Workloads get `wait` seconds to start. Raises SlothError, ManyErrors.
+    """Restore into the drill cluster, and fill in `result`. Workloads get `wait` seconds. Raises SlothError, ManyErrors.
 
     The provider checks the node's isolation in the phase Machines, before any data is uploaded.
     """

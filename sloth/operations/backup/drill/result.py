@@ -1,4 +1,4 @@
-"""What a drill has found, as data, as text and for the record."""
+"""The findings of a drill, as data, as text, and as a summary for the state."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Check:
 
 @dataclass
 class DrillResult:
-    """Filled while the drill runs, so that a failure keeps what was found before it."""
+    """The results of a drill. They are filled in while the drill runs, so that a failure keeps the earlier findings."""
 
     manifest: Manifest
     replays_wal: bool = False
@@ -54,7 +54,7 @@ class DrillResult:
         return "partial" if "not-drilled" in states else "passed"
 
     def to_keep(self, at: int, seconds: float) -> LastDrill:
-        """Return what the record keeps of a drill that has ended `at` that time."""
+        """Return the summary that the state keeps of a drill that ended at the time `at`."""
         failures = [str(check) for check in self.checks if check.state == "failed"]
         return LastDrill(
             name=self.manifest.name,

@@ -1,4 +1,4 @@
-"""Judges the claims of a drill's copy: which have their data, and why the others have none."""
+"""Checks the PVCs of a drill cluster: which have their data, and why the others have none."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from sloth.phases.server import api_order
 
 @dataclass(frozen=True)
 class ListClaims:
-    """`sources`: each claim that has a volume -> what serves it outside the nodes, or "" for a folder of a node."""
+    """A phase that fills `sources`: for each bound PVC, the external storage that serves it, or "" for a node's directory."""
 
     sources: dict[str, str] = field(default_factory=dict)
     title: str = "PVCs of the drill cluster"
@@ -42,7 +42,7 @@ class ListClaims:
 
 
 def judge_volumes(manifest: Manifest, sources: Mapping[str, str], results: Iterable[ClaimResult]) -> list[Check]:
-    """Return a check for each claim, and for each further copy in the backup."""
+    """Return a check for each PVC, and for each other volume in the backup."""
     copies = {copy.id: copy for copy in manifest.volumes}
     done = {result.claim: result for result in results}
     checks = []
@@ -53,7 +53,7 @@ def judge_volumes(manifest: Manifest, sources: Mapping[str, str], results: Itera
 
 
 def is_limit_of_copy(error: SlothError) -> bool:
-    """Tell whether the cause is this machine's disk, or a webhook that has no image or network here, and not the backup."""
+    """Return whether an error is caused by this machine's disk or a webhook without image or network, and not by the backup."""
     said = f"{error.summary}\n{error.detail}"
     return error.code == "volumes/no-room" or "No space left on device" in said or "failed calling webhook" in said
 

@@ -1,4 +1,4 @@
-"""Judges the workloads of a drill's copy: whether each has started, and why not. Pure functions of the copy's objects."""
+"""Checks whether each workload of a drill cluster has started, and if not, why. Pure functions of the cluster's objects."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ class Key(NamedTuple):
 
 @dataclass(frozen=True)
 class Workload:
-    """`item` is empty unless it is a Deployment, StatefulSet or DaemonSet. `held`: why its pods are refused."""
+    """A workload and its pods. `item` is empty unless it is a Deployment, StatefulSet or DaemonSet.
+
+    `held`: why its pods are refused.
+    """
 
     key: Key
     item: Map
@@ -48,7 +51,7 @@ class Workload:
 
     @property
     def templates(self) -> list[Map]:
-        """Its template and its pods, which admission may have given further containers."""
+        """The workload's pod template and its pods, to which admission may have added containers."""
         return [*([pod_of(self.item)] if self.item else []), *self.pods]
 
     @property
@@ -62,7 +65,7 @@ class Workload:
 
 @dataclass(frozen=True)
 class Judgement:
-    """The result if nothing changes for `patience` seconds."""
+    """A provisional check result, which becomes final if nothing changes for `patience` seconds."""
 
     check: Check
     patience: float
@@ -86,7 +89,7 @@ def group_pods(
 
 
 def name_held_jobs(items: Iterable[Map], host_claims: Collection[str]) -> list[Check]:
-    """Name those of these Jobs and CronJobs that would start pods which are held back. The others are not judged."""
+    """Return a check for each Job or CronJob in `items` whose pods would be held back. Other jobs are not checked."""
     checks = []
     for item in items:
         ends = [each for each in parts(part(item, "status"), "conditions") if each["type"] in ("Complete", "Failed")]
@@ -98,7 +101,7 @@ def name_held_jobs(items: Iterable[Map], host_claims: Collection[str]) -> list[C
 
 
 def count_wanted(item: Map) -> int:
-    """Return its replicas, also if a backup's hook had stopped it when the snapshot was taken."""
+    """Return a workload's desired replicas, even if a backup hook had scaled it to zero when the snapshot was taken."""
     held = text(part(part(item, "metadata"), "labels"), HELD_REPLICAS)
     return number(part(item, "spec"), "replicas", 1) or (int(held) if held.isdecimal() else 0)
 
@@ -112,7 +115,7 @@ def owner_of(pod: Map) -> Key:
 
 
 def judge_workload(workload: Workload, lacking: Mapping[str, str], restored: Collection[str], now: float) -> Judgement:
-    """`lacking`: image -> why the node has none. `restored`: the claims that have their data."""
+    """Check whether a workload has started. `lacking`: image -> why the node lacks it. `restored`: the PVCs with data."""
     state, detail, patience = _judge(workload, lacking, restored, now)
     key = workload.key
     return Judgement(Check(key.kind.lower(), f"{key.namespace}/{key.name}", state, redact(detail)), patience)
@@ -171,7 +174,7 @@ def _explain_pod(pod: Map, restored: Collection[str]) -> tuple[State, str, float
 
 
 def _is_steady(pod: Map, now: float) -> bool:
-    """Tell whether it is ready, and not just for the moment before a crash: without a probe, every running container is ready."""
+    """Return whether a pod is ready, and not just briefly before a crash: without a probe, every running container is ready."""
     if read_state(pod).tone != "good":
         return False
     for container in list_statuses(pod):

@@ -1,4 +1,4 @@
-"""What the command line says about the volumes of a backup."""
+"""The command-line flags that select and control the volumes of a backup."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.operations.backup.manual.phases import Selection
 
 @dataclass(frozen=True, kw_only=True)
 class VolumeFlags:
-    """The flags. `before` and `after` are shell text."""
+    """The volume flags of `sloth backup create`. `before` and `after` are shell commands."""
 
     claims: tuple[str, ...] = ()
     exclude: tuple[str, ...] = ()
@@ -40,11 +40,11 @@ class VolumeFlags:
 
     @property
     def chooses(self) -> bool:
-        """Whether they select other claims than the spec."""
+        """Whether the flags select other PVCs than the spec does."""
         return bool(self.claims or self.exclude)
 
     def require_claims(self, selection: Selection) -> None:
-        """Raise SlothError if a chosen claim fits no volume that can be copied, or an excluded one lacks its namespace."""
+        """Raise SlothError if a chosen PVC matches no volume that can be backed up, or an excluded PVC lacks its namespace."""
         if self.chooses and selection.error:
             raise selection.error
         bare = [pattern for pattern in self.exclude if "/" not in pattern]

@@ -38,7 +38,7 @@ _WARNING = "warning: "  # in the job's log
 
 @dataclass(frozen=True)
 class Stored:
-    """A backup that is at its place."""
+    """A backup that is stored at the backup location."""
 
     manifest: Manifest
     cluster: Cluster
@@ -46,7 +46,7 @@ class Stored:
 
 
 def store_with_volumes(context: RunContext, place: Place, wanted: BackupVolumesSpec, flags: VolumeFlags) -> Stored:
-    """Store a snapshot and the wanted volumes. A volume that fails stops no other. Raises SlothError."""
+    """Store a snapshot and the `wanted` volumes. A failed volume does not stop the other volumes. Raises SlothError."""
     spec, distribution = context.loaded.spec, context.tools.distribution
     cluster, selection = _prepare(context, place, wanted)
     flags.require_claims(selection)
@@ -100,7 +100,7 @@ def list_failures(manifest: Manifest) -> list[SlothError]:
 
 
 def _prepare(context: RunContext, place: Place, wanted: BackupVolumesSpec) -> tuple[Cluster, Selection]:
-    """Wait for an earlier job. It cannot stand for this one, because its data is older than the command."""
+    """Prepare the job, after waiting for any earlier job. That job is no substitute: its data is older than this command."""
     prepare = PrepareJob(context.tools.distribution, wanted)
     cluster = context.run([*find_server_phases(context.tools), prepare], context.cluster(as_recorded=True))
     while prepare.running:
@@ -112,7 +112,7 @@ def _prepare(context: RunContext, place: Place, wanted: BackupVolumesSpec) -> tu
 
 
 def run_more(context: RunContext, cluster: Cluster, *phases: Phase) -> Cluster:
-    """Run phases without a new search for a server: the job stays on its node."""
+    """Run phases without searching for a control-plane node again, because the job stays on its node."""
     return context.run([Connect(context.tools.login_for, rotate=False), *phases], cluster)
 
 
@@ -132,7 +132,7 @@ def _stopping(follower: Follower) -> Iterator[None]:
 
 @contextmanager
 def _leaving(name: str, node: str, *, is_own: bool = False) -> Iterator[None]:
-    """Say that the job goes on, if the block is interrupted or loses its connection."""
+    """Add to the error that the job continues on its node, if the block is interrupted or loses its connection."""
     hint = "sloth backup list"
     try:
         yield

@@ -24,7 +24,7 @@ from sloth.phases.server import kubectl_of, server_of
 
 @dataclass(frozen=True)
 class Selection:
-    """What `select_volumes.jq` has found."""
+    """The volumes that `select_volumes.jq` has selected for a backup."""
 
     volumes: Sequence[Mapping[str, Any]] = ()
     skipped: Mapping[str, str] = field(default_factory=dict)  # ID -> why it cannot be copied
@@ -33,13 +33,13 @@ class Selection:
     has_hooks: bool = False  # a hook applies to a selected volume, as to every database
 
     def needs(self, node: str) -> bool:
-        """Tell whether that node may have to serve a copy. A claim can be mounted on any node."""
+        """Return whether `node` may have to serve a volume's data. A PVC can be mounted on any node."""
         return self.error is not None or any(volume["mounted"] or volume["node"] == node for volume in self.volumes)
 
 
 @dataclass
 class PrepareJob:
-    """Install the job and ask it for its volumes, unless an earlier one still runs."""
+    """A phase that installs the job and asks it for its volumes, unless an earlier job is still running."""
 
     distribution: Distribution
     wanted: BackupVolumesSpec
@@ -97,12 +97,15 @@ class StartJob:
         return cluster
 
     def _adopt_and_check(self) -> Script[str]:
-        """Return why the node does not reach the place; "" if it does."""
+        """Hand the snapshot to the job. Return why the node cannot reach the backup location, or "" if it can."""
         yield Do(title="keep the snapshot", run=f"sh {MANUAL} adopt {self.name}", hint="sloth backup create")
         return (yield from check_route(self.route))
 
     def _prepare_nodes(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, list[Node]]]:
-        """Return the nodes that serve. The volumes of any other are missing, and no workload is held for them."""
+        """Prepare the nodes, and return those that serve volumes.
+
+        The volumes of any other node are missing from the backup, and no workload is stopped for them.
+        """
         nodes = [node for node in cluster.answering if self.selection.needs(node.name) or self._releases_holds(node, cluster)]
         scripts = {node.name: self._prepare(node, cluster) for node in nodes}
         answers = yield Each(title="prepare the nodes of the volumes", scripts=scripts, gather=True)
@@ -118,7 +121,7 @@ class StartJob:
         return cluster.with_silent(silent), serving
 
     def _releases_holds(self, node: Node, cluster: Cluster) -> bool:
-        """Tell whether that node is to start stopped workloads if the job's node is lost."""
+        """Return whether `node` must start the stopped workloads again if the job's node is lost."""
         may_hold = bool(self.wanted.hooks or self.selection.has_hooks or self.selection.error)
         return may_hold and node.is_control_plane and cluster.fact(node.name).get("kube.state") == "joined"
 

@@ -1,4 +1,4 @@
-"""The work of `sloth backup restore --namespace`."""
+"""Implements `sloth backup restore --namespace`."""
 
 from __future__ import annotations
 
@@ -60,13 +60,13 @@ class Request:
     allow_data_loss: bool = False
 
     def write_command(self, backup: str, *more: str) -> str:
-        """Return the command line that repeats it with this backup."""
+        """Return the command line that repeats this request with `backup`."""
         flags = [*(["--overwrite"] * self.overwrite), *([ALLOW_DATA_LOSS] * self.allow_data_loss), *more]
         return shlex.join(["sloth", "backup", "restore", backup, "--namespace", self.namespace, *flags])
 
 
 def restore_namespace(options: Options, request: Request) -> Outcome:
-    """Bring back what the namespace lacks. Raises SlothError; before any change, unless the API stops answering."""
+    """Restore what the namespace lacks. Raises SlothError, before any change unless the API stops responding."""
     loaded = known_spec(options)
     refuse_managed(loaded.spec, NO_BACKUP)
     _refuse_system_namespace(request.namespace)
@@ -146,7 +146,7 @@ def _compare(client: Client, claims: Claims, request: Request, addons: Collectio
 
 
 def _wants_overwrite(context: RunContext, plan: Plan) -> bool:
-    """Ask a person about the objects that differ. The question about the whole plan follows."""
+    """Ask the user whether to overwrite the objects that differ. The prompt about the whole plan follows later."""
     names = [entry.name for entry in plan.entries if entry.action == "keep" and entry.differs and kind_of(entry.saved) != CLAIM]
     if not names or context.loaded.spec.protect:
         return False
@@ -155,7 +155,7 @@ def _wants_overwrite(context: RunContext, plan: Plan) -> bool:
 
 
 def _hold_workloads(plan: Plan) -> None:
-    """Start nothing while a claim or Secret is missing: an operator would create an empty volume, or a new password."""
+    """Hold back all workloads while a PVC or Secret is missing: an operator would create an empty volume, or a new password."""
     missing = [entry.name for entry in plan.entries if kind_of(entry.saved) in (CLAIM, "Secret") and entry.action == "fail"]
     missing += [f"Secret {name}, which you must create" for name in plan.lost_secrets]
     for entry in plan.entries if missing else ():
@@ -164,7 +164,7 @@ def _hold_workloads(plan: Plan) -> None:
 
 
 def _find_risks(plan: Plan) -> list[str]:
-    """Name the objects over whose data a running operator may bootstrap again."""
+    """Return a warning for each object whose running operator may bootstrap again over the restored data."""
     text = "gets its status only after its creation, because another server converts or serves its kind"
     return [f"{entry.name} {text}: its operator may bootstrap again" for entry in plan.entries if entry.gets_status_late]
 
@@ -193,7 +193,7 @@ def _ask(options: Options, request: Request, claims: Claims, plan: Plan) -> None
 
 
 def _carry_out(context: RunContext, plan: Plan, claims: Claims, copies: Copies) -> None:
-    """The claims come before all else: nothing in the namespace can start a pod or refuse a claim by then."""
+    """Restore the namespace. The PVCs come first, while nothing in the namespace can start a pod or refuse a PVC."""
     namespace, *entries = plan.entries
     own_claims = [entry for entry in entries if kind_of(entry.saved) == CLAIM and entry not in claims.copied]
 

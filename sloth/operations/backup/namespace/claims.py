@@ -1,4 +1,4 @@
-"""Decides where each claim of a namespace gets its data from, and brings the claims back."""
+"""Decides where each PVC of a namespace gets its data from, and restores the PVCs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from sloth.runtime.context import RunContext
 
 @dataclass
 class Claims:
-    """The claims of a plan that do not exist, by the source of their data. One that was never bound is in none of the lists."""
+    """The missing PVCs of a plan, grouped by the source of their data. A PVC that was never bound is in none of the lists."""
 
     saved: Saved
     retained: list[Entry] = field(default_factory=list)  # their volume still exists, and is newer than any copy
@@ -28,7 +28,7 @@ class Claims:
     results: list[ClaimResult] = field(default_factory=list)
 
     def find_volumes(self, client: Client, entries: Sequence[Entry]) -> None:
-        """Sort the claims by whether their PersistentVolume waits for them."""
+        """Group the missing PVCs by whether their PersistentVolume was retained for them."""
         for entry in entries:
             if kind_of(entry.saved) != CLAIM or entry.action != "create" or not entry.saved["spec"].get("volumeName"):
                 continue
@@ -41,7 +41,7 @@ class Claims:
                 self.copied.append(entry)
 
     def find_copies(self, context: RunContext, copies: Copies) -> None:
-        """Plan the other claims, and sort out those without a copy."""
+        """Plan the restore of the PVCs without a retained volume, and set apart the PVCs that have no volume backup."""
         planned = self._restore(context, copies, self.copied, plan_only=True)
         self.copied = []
         for entry, result in planned:
@@ -66,7 +66,10 @@ class Claims:
             client.patch("persistentvolumes", entry.saved["spec"]["volumeName"], {"spec": {"claimRef": claim}})
 
     def restore_copies(self, context: RunContext, copies: Copies) -> None:
-        """Create the claims that have a copy, with their data. A retained volume gets its copy only if its folder is gone."""
+        """Create the PVCs that have a volume backup, with their data.
+
+        A retained volume is restored only if its directory is gone.
+        """
         retained = [entry for entry in self.retained if entry.action == "create"]
         for entry, result in self._restore(context, copies, [*self.copied, *retained], plan_only=False):
             self.results.append(result)
@@ -107,7 +110,7 @@ def _describe(result: ClaimResult) -> str:
 
 
 def _waits_for(volume: Object, claim: Object) -> bool:
-    """Tell whether the volume is kept for this claim. One that another claim has used since has other data."""
+    """Return whether the volume was retained for this PVC. A volume that another PVC has since used has other data."""
     reserved = volume["spec"].get("claimRef") or {}
     meta = claim["metadata"]
     is_own = (reserved.get("namespace"), reserved.get("name")) == (meta["namespace"], meta["name"])

@@ -1,4 +1,4 @@
-"""Says what older backups have that the chosen one lacks: a schedule goes on after a loss, and backs up what is left."""
+"""Describes what older backups have that the chosen backup lacks: after a loss, the schedule backs up only what is left."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from sloth.operations.backup.namespace.saved import Saved
 
 
 def describe_earlier(saved: Saved, plan: Plan, copies: Copies) -> list[str]:
-    """Write a sentence for each way to earlier data. `copies` are those of the chosen backup, and then of older ones."""
+    """Return a hint for each way to get earlier data.
+
+    `copies` are the volume backups of the chosen backup, then of older backups.
+    """
     newest: dict[str, StoredCopy] = {}
     for stored in good_copies(copies.rows):
         if stored.copy.claim.startswith(f"{saved.name}/"):

@@ -1,4 +1,4 @@
-"""Turns stored objects into ones that can be created again: which are left out, what is taken from them, and their order."""
+"""Turns stored objects into manifests that can be created again: which are omitted, which fields are dropped, in what order."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ def owners_of(item: Object) -> Sequence[Object]:
 
 
 def name_owner(reference: Object) -> str:
-    """Return `name_of` the object that an ownerReference points to."""
+    """Return the kind and name of the object that an ownerReference points to, such as `Deployment web`."""
     return name_of({**reference, "metadata": reference})
 
 
 def list_managers(item: Object) -> list[Object]:
-    """Return its field managers, except that of a restore's own version."""
+    """Return an object's field managers, except the manager of the restore's temporary API version."""
     managers = item["metadata"].get("managedFields", ())
     return [each for each in managers if not each.get("apiVersion", "").endswith(f"/{VERSION}")]
 
@@ -68,12 +68,12 @@ def read_status(item: Object) -> Object:
 
 
 def without_identity(item: Object) -> Object:
-    """Drop what belongs to the former object. With an owner that is gone, the garbage collector would delete the new one."""
+    """Drop the former object's uid, owners and the like. The garbage collector would delete a new object whose owner is gone."""
     return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _IDENTITY}}
 
 
 def is_default(item: Object) -> bool:
-    """Tell whether Kubernetes gives every namespace this object, as it is."""
+    """Return whether this is an unmodified object that Kubernetes creates in every namespace."""
     if name_of(item) != "ServiceAccount default":
         return name_of(item) == "ConfigMap kube-root-ca.crt"
     has_notes = labels_of(item) or item["metadata"].get("annotations")
@@ -81,7 +81,7 @@ def is_default(item: Object) -> bool:
 
 
 def explain_omission(item: Object, saved: Mapping[str, Object]) -> str:
-    """Say why an object is not created again; "" if it is. `saved` has the namespace's objects by `name_of`."""
+    """Return why an object is not created again, or "" if it is. `saved` has the namespace's objects by kind and name."""
     kind = kind_of(item)
     has_controller = any(owner.get("controller") for owner in owners_of(item))
     if kind == "Pod" and has_controller:
@@ -100,7 +100,7 @@ def explain_omission(item: Object, saved: Mapping[str, Object]) -> str:
 
 
 def _explain_single_run(item: Object) -> str:
-    """Say why work that is meant to run once is not started again; "" if it is no such work."""
+    """Return why a pod or job that is meant to run once is not started again, or "" for any other object."""
     if _has_finished(item):
         return "finished, and must not run again"
     if kind_of(item) == "Pod" and item["spec"].get("restartPolicy", "Always") != "Always":
@@ -111,7 +111,7 @@ def _explain_single_run(item: Object) -> str:
 
 
 def _has_finished(item: Object) -> bool:
-    """Judge pods, Jobs, and the custom resources that use their words. Tekton's failure is a `Succeeded` that is false."""
+    """Return whether a pod, Job or similar custom resource has finished. Tekton reports failure as a false `Succeeded`."""
     status = item.get("status")
     if not isinstance(status, dict) or not (kind_of(item) in ("Pod", "Job") or is_custom(item)):
         return False
@@ -123,7 +123,7 @@ def _has_finished(item: Object) -> bool:
 
 
 def _ends_with_pod(item: Object, saved: Mapping[str, Object]) -> bool:
-    """Tell whether it is made for one pod, as an ephemeral claim or a CiliumEndpoint is. A new pod gets a new one."""
+    """Return whether an object exists for a single pod, like an ephemeral PVC or a CiliumEndpoint. A new pod gets its own."""
     owners = owners_of(item)
     if not owners or any(owner["kind"] != "Pod" for owner in owners):
         return False
@@ -132,13 +132,13 @@ def _ends_with_pod(item: Object, saved: Mapping[str, Object]) -> bool:
 
 
 def _is_ephemeral_claim(item: Object, pod: Object) -> bool:
-    """Nothing creates any other claim again that a pod owns. Kubernetes names an ephemeral one `POD-VOLUME`."""
+    """Return whether `item` is an ephemeral PVC of `pod`, named `POD-VOLUME`. Nothing recreates any other PVC of a pod."""
     names = [f"{pod['metadata']['name']}-{volume['name']}" for volume in pod["spec"].get("volumes", ()) if "ephemeral" in volume]
     return kind_of(item) == CLAIM and item["metadata"]["name"] in names
 
 
 def _follows_service(item: Object, saved: Mapping[str, Object]) -> bool:
-    """Tell whether these are endpoints that Kubernetes keeps. Those of a Service without a selector are the user's."""
+    """Return whether Kubernetes maintains these endpoints. The endpoints of a Service without a selector are the user's."""
     if kind_of(item) == "EndpointSlice":
         return labels_of(item).get("endpointslice.kubernetes.io/managed-by") in _SLICE_CONTROLLERS
     service = saved.get(f"Service {item['metadata']['name']}")
@@ -168,7 +168,7 @@ def prepare(item: Object) -> Object:
 
 
 def is_token(item: Object) -> bool:
-    """Tell whether it is a service account's token, which is void without the account's former uid."""
+    """Return whether a Secret is a service account's token, which is invalid without the account's former uid."""
     return kind_of(item) == "Secret" and item.get("type") == _TOKEN
 
 
@@ -183,7 +183,7 @@ def _release_hold(manifest: Object) -> None:
 
 
 def _prepare_pod(spec: Object) -> None:
-    """Let it be scheduled again, unless it uses a folder of its node."""
+    """Edit a pod's spec so that the pod is scheduled again, unless it uses a directory of its node."""
     for key in ("priority", "preemptionPolicy", "overhead", "ephemeralContainers"):
         spec.pop(key, None)
     if not any("hostPath" in volume for volume in spec.get("volumes", ())):
@@ -191,7 +191,7 @@ def _prepare_pod(spec: Object) -> None:
 
 
 def _prepare_job(job: Object) -> None:
-    """Suspend it, because it may have finished after the backup. The server refuses a selector with the former uid."""
+    """Suspend a Job, which may have finished after the backup, and drop its selector, whose former uid the server refuses."""
     spec = job["spec"]
     spec["suspend"] = True
     if spec.get("manualSelector"):
@@ -203,7 +203,10 @@ def _prepare_job(job: Object) -> None:
 
 
 def in_order(items: Iterable[Object]) -> list[Object]:
-    """Sort for creation. What is owned comes before its owner, or an operator would make a new password and an empty database."""
+    """Sort objects for creation.
+
+    Owned objects precede their owner, or an operator would create a new password and an empty database.
+    """
     by_name = {name_of(item): item for item in items}
     owners = {name_owner(owner) for item in by_name.values() for owner in owners_of(item)}
 
@@ -225,5 +228,5 @@ def in_order(items: Iterable[Object]) -> list[Object]:
 
 
 def may_start_pods(item: Object) -> bool:
-    """Tell whether it is a workload, or a custom resource, of which anything can come."""
+    """Return whether an object is a workload, or a custom resource, whose operator may start anything."""
     return kind_of(item) in WORKLOADS or is_custom(item)

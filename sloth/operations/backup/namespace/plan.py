@@ -61,13 +61,13 @@ class Entry:
 
     @property
     def has_separate_status(self) -> bool:
-        """Whether it is a custom resource with a status that its creation drops."""
+        """Whether the object is a custom resource whose status is dropped on creation."""
         has_subresource = self.resource is not None and "status" in self.resource.subresources
         return is_custom(self.saved) and has_subresource and isinstance(self.saved.get("status"), dict)
 
     @property
     def gets_status_late(self) -> bool:
-        """Whether an operator could see it before it has its status."""
+        """Whether an operator could see the object before the object has its status."""
         return self.action == "create" and self.has_separate_status and bool(self.saved["status"]) and not self.definition
 
     def fail(self, why: str) -> None:
@@ -100,7 +100,7 @@ class Plan:
 
 
 def make_plan(client: Client, saved: Saved, *, overwrite: bool) -> Plan:
-    """Raises SlothError."""
+    """Compare the saved namespace with the cluster, and choose an action for each object. Raises SlothError."""
     by_name = {name_of(item): item for item in saved.objects}
     kinds = list_kinds(client)
     entries = []
@@ -179,7 +179,10 @@ def _compare(client: Client, entries: Sequence[Entry], *, overwrite: bool) -> No
 
 
 def _find_definitions(client: Client, entries: Sequence[Entry]) -> None:
-    """A kind of an aggregated API has no definition, and a conversion webhook knows only its own versions."""
+    """Set each entry's CustomResourceDefinition, if a version can be added to it.
+
+    A kind of an aggregated API has no definition, and a conversion webhook knows only its own versions.
+    """
     names = sorted({locate(entry)[0].full_name for entry in entries})
     found = client.look_up((client.resource(DEFINITIONS), "", name) for name in names)
     plain = {each["metadata"]["name"] for each in found if each and each["spec"]["conversion"]["strategy"] == "None"}
@@ -189,7 +192,7 @@ def _find_definitions(client: Client, entries: Sequence[Entry]) -> None:
 
 
 def _essence(manifest: Object) -> Object:
-    """Leave out what a restore or a controller gives an object."""
+    """Return a manifest without the fields that a restore or a controller sets, for comparison."""
     meta = manifest["metadata"]
     passing = (UNFINISHED, "deployment.kubernetes.io/revision")
     notes = {part: {key: value for key, value in meta.get(part, {}).items() if key not in passing} for part in _NOTES}
@@ -205,7 +208,7 @@ def _without_addresses(manifest: Object) -> Object:
 
 
 def _omit_stale_history(client: Client, namespace: str, entries: Sequence[Entry], *, overwrite: bool) -> None:
-    """Add no old revision to a workload or a Helm release that has gone on, or was installed again."""
+    """Omit the old revisions of a workload or Helm release that has changed since the backup, or was installed again."""
     living = {entry.name for entry in entries if entry.live}
     releases = [entry for entry in entries if kind_of(entry.saved) == "Secret" and entry.saved.get("type") == _HELM_RELEASE]
     moved_on = _find_changed_releases(client, namespace, releases) if releases and not overwrite else set()
@@ -273,7 +276,7 @@ def _find_missing(client: Client, needs: Sequence[Object], kinds: dict[tuple[str
 
 
 def _find_writers(client: Client, entries: Sequence[Entry]) -> list[str]:
-    """Name the claims on which restored workloads meet running pods, or each other."""
+    """Return a warning for each PVC that a restored workload would share with running pods or another restored workload."""
     writes = [
         Write("change", entry.live, entry.manifest) if entry.live else Write("create", entry.manifest)
         for entry in entries
@@ -283,7 +286,7 @@ def _find_writers(client: Client, entries: Sequence[Entry]) -> list[str]:
 
 
 def _is_of_deployment(item: Object) -> bool:
-    """Return whether it is a ReplicaSet whose pods count as those of its Deployment."""
+    """Return whether an object is a ReplicaSet whose pods count as its Deployment's pods."""
     return (
         any(owner["kind"] == "Deployment" for owner in item["metadata"].get("ownerReferences") or ())
         and item["kind"] == "ReplicaSet"

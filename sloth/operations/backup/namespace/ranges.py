@@ -1,4 +1,4 @@
-"""Finds the Services of a restore whose load balancers would admit more clients than their source ranges say."""
+"""Finds the Services of a restore whose load balancers would allow more clients than their source ranges say."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _NOT_YET = "9999-01-01T00:00:00Z"  # the creation time of a Service that has yet
 
 
 def note_ignored_ranges(client: Client, entries: Sequence[Entry], addons: Collection[str]) -> None:
-    """Judge the Services that will be written by the cluster's present addons. Raises ApiError."""
+    """Flag the Services to be written whose source ranges the cluster's current addons would ignore. Raises ApiError."""
     services = [entry for entry in entries if kind_of(entry.saved) == "Service" and entry.action in ("create", "overwrite")]
     since = _read_groups_since(client) if services and GROUPS_SINCE[0] in addons else ""
     for entry in services:

@@ -1,4 +1,4 @@
-"""The lines with which a namespace's restore is announced and reported."""
+"""Formats the plan and the result of a namespace's restore."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from sloth.terminal.times import format_time
 
 
 def describe_plan(saved: Saved, plan: Plan) -> list[str]:
-    """List all that the restore does and leaves."""
+    """Return the lines that list what the restore changes and what it leaves alone."""
     lines = [f"namespace {saved.name} from {saved.manifest.name}, of {format_time(saved.manifest.taken)}"]
     lines += [f"  passed over: {sentence}" for sentence in saved.passed_over]
     kept = _having(plan, "keep")
@@ -72,7 +72,7 @@ def _list_by_kind(entries: Iterable[Entry]) -> list[str]:
 
 
 def _list_omissions(entries: Sequence[Entry]) -> list[str]:
-    """Name each, but only count those that come back by themselves."""
+    """List the omitted objects by reason. Objects that their controllers recreate are only counted."""
     lines = []
     for reason in dict.fromkeys(entry.note for entry in entries):
         alike = [entry for entry in entries if entry.note == reason]

@@ -49,11 +49,11 @@ class Saved:
 
 
 class _Lacking(Exception):
-    """A backup is of no use for the namespace. The text continues a sentence about the backup."""
+    """A backup cannot be used to restore the namespace. The message continues a sentence about the backup."""
 
 
 def find_namespace(context: RunContext, place: Place, namespace: str, backup: str, *, allowed: bool = False) -> Saved:
-    """Read the namespace from that backup, or from the newest that has it with its contents. Raises SlothError."""
+    """Read the namespace from `backup`, or from the newest backup that has the namespace with contents. Raises SlothError."""
     cluster = context.loaded.spec.name
     first = choose(place, cluster, context.record, backup)
     require_trust(context.options, place, context.record, first, allowed=allowed)
@@ -79,7 +79,7 @@ def find_namespace(context: RunContext, place: Place, namespace: str, backup: st
 
 
 def _read(snapshot: Snapshot, manifest: Manifest, name: str, passed_over: Mapping[str, str], *, is_named: bool) -> Saved:
-    """Raises _Lacking. A backup that the user has named is taken as it is."""
+    """Read a namespace from a snapshot. Raises _UnusableBackup. A backup that the user has named is taken as it is."""
     own_key = Key("namespaces", "", name)
     found = snapshot.read([own_key]).objects if own_key in snapshot.keys else []
     if not found:
@@ -106,7 +106,7 @@ def _read(snapshot: Snapshot, manifest: Manifest, name: str, passed_over: Mappin
 
 
 def _read_needs(snapshot: Snapshot, namespace: str, objects: Sequence[Object]) -> list[Object]:
-    """Read the classes that the objects name, and the roles and bindings that give the namespace's accounts their rights."""
+    """Read the classes that the objects name, and the roles and bindings that give the namespace's accounts their permissions."""
     bindings = snapshot.read(key for key in snapshot.keys if key.kind == "clusterrolebindings").objects
     own = [each for each in bindings if any(subject.get("namespace") == namespace for subject in each.get("subjects") or ())]
     named = {key for item in (*objects, *own) for key in _find_references(item)}
@@ -127,7 +127,7 @@ def _find_references(value: object) -> Iterator[Key]:
 
 
 def _describe(passed_over: Mapping[str, str]) -> list[str]:
-    """Write one sentence for each reason."""
+    """Return one sentence for each reason why backups were skipped."""
     lines = []
     for reason in dict.fromkeys(passed_over.values()):
         first, *more = [name for name, each in passed_over.items() if each == reason]

@@ -1,4 +1,4 @@
-"""Creates a custom resource and its status in one request, so that no operator sees it without.
+"""Creates a custom resource and its status in one request, so that no operator sees the resource without its status.
 
 A creation drops the status only in the versions that have the status subresource (kubernetes.io, "Extend the Kubernetes API
 with CustomResourceDefinitions"). So the kind's definition gets a further version without it, for the time of the writing.
@@ -32,7 +32,7 @@ _TRIES = 10  # of a change to an object that others change too
 
 @contextmanager
 def allowing_status(client: Client, entries: Iterable[Entry]) -> Iterator[None]:
-    """Add the version to the definitions of these entries within the block. Those of a definition that refuses it fail."""
+    """Add the temporary version to the CRDs of `entries` within the block. Entries whose CRD refuses the version fail."""
     waiting = [entry for entry in entries if entry.definition and entry.action == "create"]
     try:
         for name in dict.fromkeys(entry.definition for entry in waiting):
@@ -49,7 +49,7 @@ def allowing_status(client: Client, entries: Iterable[Entry]) -> Iterator[None]:
 
 
 def create_with_status(client: Client, entry: Entry) -> None:
-    """Raises ApiError."""
+    """Create a custom resource together with its status, through the temporary version. Raises ApiError."""
     usual = build_request(entry, entry.manifest)
     # The added version checks only the status.
     client.ask(replace_fields(usual, query=(*usual.query, ("dryRun", "All"))))
@@ -68,7 +68,7 @@ def create_with_status(client: Client, entry: Entry) -> None:
 
 
 def remove_versions(client: Client) -> None:
-    """Put every definition back as it was, also one that a killed run has changed. Raises ApiError."""
+    """Remove the temporary version from every CRD, including CRDs that a killed run has changed. Raises ApiError."""
     for definition in client.list(DEFINITIONS, labels=UNFINISHED):
         spec = definition["spec"]
         version = max(spec["versions"], key=lambda each: (each["served"], each["storage"]))["name"]
@@ -97,7 +97,10 @@ def _remove_version(definition: Object) -> Object:
 
 
 def _remove_marks(definition: Object) -> Object:
-    """Also give the list of versions back to its manager, whose next server-side apply would conflict with sloth."""
+    """Return the patch that removes sloth's marks from a CRD.
+
+    The patch also gives the list of versions back to its field manager, whose next server-side apply would conflict with sloth.
+    """
     meta = definition["metadata"]
     marks: Object = {"labels": {UNFINISHED: None}, "annotations": {UNFINISHED: None}}
     own = [each for each in meta.get("managedFields", ()) if each["manager"] == _MANAGER]
@@ -107,7 +110,10 @@ def _remove_marks(definition: Object) -> Object:
 
 
 def _forget_version(item: Object) -> Object:
-    """Drop the field manager that names the version: once that is gone, each server-side apply to the object would fail."""
+    """Return the patch that drops the field manager of the temporary version.
+
+    Once that version is gone, the manager would make each server-side apply to the object fail.
+    """
     managers = list_managers(item)
     if managers == item["metadata"].get("managedFields", []):
         return {}

@@ -40,7 +40,7 @@ def begin(client: Client, namespace: Entry, backup: str) -> None:
 
 
 def write_all(client: Client, entries: Iterable[Entry]) -> None:
-    """Write each entry, or mark it as failed. One that is refused gets a second try after the others, which it may need."""
+    """Write each entry, or mark it as failed. A refused entry is retried after the other entries, which it may need."""
     refused = [entry for entry in entries if _needs_writing(entry) and _try_writing(client, entry)]
     for entry in refused:
         problem = _try_writing(client, entry)
@@ -49,14 +49,14 @@ def write_all(client: Client, entries: Iterable[Entry]) -> None:
 
 
 def _needs_writing(entry: Entry) -> bool:
-    """Include an object whose status an interrupted run has not written."""
+    """Return whether an entry must be written. That includes an object whose status an interrupted run has not written."""
     live = entry.live or {}
     lacks_status = entry.has_separate_status and bool(live) and UNFINISHED in labels_of(live) and not live.get("status")
     return entry.action in ("create", "overwrite") or (entry.action == "keep" and lacks_status)
 
 
 def _try_writing(client: Client, entry: Entry) -> str:
-    """Return why the server refuses; "" if it is done."""
+    """Write an entry. Return why the server refuses it, or "" on success."""
     try:
         if entry.action != "keep":
             _write(client, entry)
@@ -88,7 +88,7 @@ def _send(client: Client, entry: Entry) -> None:
 
 
 def _write_status(client: Client, entry: Entry) -> None:
-    """Tell the operator what it had done, or it repeats a bootstrap over the restored data."""
+    """Write the saved status. Without it, the operator would repeat a bootstrap over the restored data."""
     status = read_status(entry.saved)
     resource, namespace, name = locate(entry)
     path = resource.path(namespace, name, "status")
@@ -96,7 +96,7 @@ def _write_status(client: Client, entry: Entry) -> None:
 
 
 def _write_beside_other(client: Client, entry: Entry) -> None:
-    """Somebody has written the object since the plan. What they have created stays."""
+    """Handle an object that someone else has written since the plan. An object that someone else has created stays."""
     live = client.look_up([locate(entry)])[0]
     if live is None or entry.action == "overwrite" or is_default(live):
         _send(client, replace(entry, live=live))

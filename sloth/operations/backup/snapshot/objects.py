@@ -1,4 +1,4 @@
-"""The objects of a snapshot. etcd's keys say which exist, and the API server reads them, so none is dropped unnoticed."""
+"""Reads the objects of a snapshot. etcd's keys say which objects exist and the API server reads them, so none is missed."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _PAGE = 500
 
 @dataclass(frozen=True, order=True)
 class Key:
-    """Where an object is stored. `kind` is the plural, followed by its group if that is not built in."""
+    """The etcd key of an object. `kind` is the plural name, followed by the API group if the group is not built in."""
 
     kind: str
     namespace: str
@@ -60,7 +60,7 @@ class Snapshot:
         self._is_started = False
 
     def read(self, keys: Iterable[Key]) -> Contents:
-        """Read these objects."""
+        """Read the objects with these `keys`."""
         by_kind: dict[str, list[Key]] = defaultdict(list)
         for key in keys:
             by_kind[key.kind].append(key)
@@ -75,7 +75,7 @@ class Snapshot:
 
     @cached_property
     def resources(self) -> dict[str, Resource]:
-        """The kinds, by their name in keys."""
+        """The API resources, by the name that they have in etcd's keys."""
         found: dict[str, Resource] = {}
         for resource in self._discover():
             found.setdefault(resource.plural, resource)
@@ -112,7 +112,7 @@ class Snapshot:
                 contents.objects.append({"apiVersion": resource.api_version, "kind": resource.kind, **item})
 
     def _list(self, resource: Resource, namespaces: set[str]) -> dict[tuple[str, str], Object]:
-        """List as far as it goes: a single object that cannot be read fails its whole page."""
+        """List a resource's objects until a page fails. A single unreadable object fails its whole page."""
         path = resource.path(next(iter(namespaces)) if len(namespaces) == 1 else "")
         found: dict[tuple[str, str], Object] = {}
         token = ""
@@ -141,7 +141,7 @@ class Snapshot:
 
 
 def parse_key(stored: str) -> Key | None:
-    """Read `/registry/[GROUP/]PLURAL/[NAMESPACE/]NAME`. None if it is no object's key."""
+    """Parse the etcd key `/registry/[GROUP/]PLURAL/[NAMESPACE/]NAME`. Return None if the key is not an object's key."""
     path = stored.removeprefix("/registry/")
     for prefix, plural in _STORED_AS.items():
         if path.startswith(prefix):
@@ -155,7 +155,7 @@ def parse_key(stored: str) -> Key | None:
 
 
 def _describe_custom(definition: Object) -> Resource:
-    """Prefer the version in which objects are stored: reading that needs no conversion webhook."""
+    """Return the resource that a CRD defines, preferably in its storage version, which needs no conversion webhook to read."""
     spec = definition["spec"]
     names = spec["names"]
     version = max(spec["versions"], key=lambda each: (each["served"], each["storage"]))["name"]

@@ -1,4 +1,4 @@
-"""Gets etcd and kube-apiserver for a machine that lacks them: this one, or a server of K3s or RKE2."""
+"""Fetches etcd and kube-apiserver for a machine that lacks them: this computer, or a K3s or RKE2 server."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Program:
     member: str = ""
 
     def read(self) -> Iterator[bytes]:
-        """Yield its bytes. Raises KubernetesError if the image lacks it."""
+        """Yield the program's bytes. Raises KubernetesError if the image lacks the program."""
         if not self.member:
             with self.file.open("rb") as stream:
                 yield from _read_blocks(stream)
@@ -53,7 +53,7 @@ class Program:
 
 
 def fetch_programs(context: RunContext, manifest: Manifest, names: Collection[str], architecture: str) -> list[Program]:
-    """Get these programs, of a release that reads the backup, as the spec gets artifacts. Raises SlothError."""
+    """Fetch the programs `names` from the spec's artifact source, in a release that can read the backup. Raises SlothError."""
     spec = context.loaded.spec
     needs = [need for need in _choose_release(manifest) if need.name in names]
     artifacts = ensure(
@@ -72,7 +72,7 @@ def fetch_programs(context: RunContext, manifest: Manifest, names: Collection[st
 
 
 def _choose_release(manifest: Manifest) -> tuple[Need, ...]:
-    """Take the backup's release, or the next whose etcd is new enough."""
+    """Return the artifacts of the backup's release, or of the next release whose etcd is new enough."""
     upstream = registry.distribution(_UPSTREAM)
     listed = upstream.versions()
     for version in (nearest_release(manifest.kubernetes.partition("+")[0], listed), *reversed(listed)):

@@ -66,7 +66,7 @@ class Reader:
     lacking: set[str] = field(default_factory=set)  # programs that it has yet to be sent
 
     def open(self, manifest: Manifest) -> Snapshot:
-        """Serve this backup in place of the last one. Its API server starts with the first request. Raises SlothError."""
+        """Open a backup instead of the previous backup. The API server starts with the first request. Raises SlothError."""
         self.context.options.user.notify(Activity(f"reading {manifest.name} on {self.where}"))
         self._ask(f"open_backup {3 * manifest.data_size // 1024 + _SPARE_KIB}")
         file, title = manifest.name + ARCHIVE, f"the archive of {manifest.name}"
@@ -128,7 +128,7 @@ class Reader:
 
 @contextmanager
 def open_reader(context: RunContext, place: Place, newest: Manifest) -> Iterator[Reader]:
-    """Start a reader for backups up to this one. Raises SlothError."""
+    """Start a reader that can open `newest` and older backups. Raises SlothError."""
     cluster, problem = _find_server(context, newest)
     where = server_of(cluster).name if cluster else "this machine"
     try:
@@ -177,7 +177,7 @@ def _start_here(stack: ExitStack, context: RunContext, place: Place, problem: st
 
 
 def write_script(root: str, etcd: tuple[str, str], server: tuple[str, str]) -> str:
-    """Complete `reader.sh` with its folder, and with the shell texts that find and release each program."""
+    """Return `reader.sh`, completed with its directory and the shell functions that find and release each program."""
     head = [
         f"root={quote(root)} factor={max(1, round(stretched(1.0)))}",
         f"find_etcd() {{\n{etcd[0]}\n}}",

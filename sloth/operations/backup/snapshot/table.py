@@ -11,5 +11,5 @@ from sloth.terminal.console import stdout
 
 
 def print_yaml(objects: Sequence[Object], options: Options) -> None:
-    """Write past the console, which would wrap lines."""
+    """Print the objects as YAML, bypassing the console, which would wrap lines."""
     stdout(options).file.write(yaml_text(*objects))

@@ -23,7 +23,7 @@ def is_yaml_inventory(document: Setting) -> bool:
 def read_inventory(
     texts: dict[str, str], folder: Path | None, add_groups: Callable[[Inventory], None] | None = None
 ) -> Inventory:
-    """Read inventory files by their names, and the variables in `folder`. Raises ConfigError.
+    """Read an inventory from `texts`, which maps file names to contents, and the variables in `folder`. Raises ConfigError.
 
     `add_groups` adds the groups that a playbook makes when it runs, so that their variables are read too.
     """
@@ -68,7 +68,7 @@ def _read_groups(inventory: Inventory, groups: Setting, parent: Member | None) -
 
 
 def _list_members(inventory: Inventory, members: Setting) -> Iterator[tuple[str, Setting]]:
-    """Yield the name and map of each host or group. What has another form is kept for the report."""
+    """Yield the name and the map of each host or group. Entries of another form are kept for the report."""
     inventory.unread += members.replaced
     if members.text:
         yield members.text, Setting(file=members.file, line=members.line)
@@ -108,7 +108,10 @@ def _list_files(path: Path) -> Iterator[Path]:
 
 
 def _find_playbook_variables(folder: Path) -> Iterator[Setting]:
-    """Name the variables beside a playbook, which is usually one or two folders up. Whether they count depends on the run."""
+    """Yield the variable directories beside a playbook, usually one or two levels up.
+
+    Whether they apply depends on the Ansible run.
+    """
     why = "only variables beside the inventory are read; copy these there if your playbook uses them"
     for parent in folder.resolve().parents[:2]:
         for name in _FOLDERS:

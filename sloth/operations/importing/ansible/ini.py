@@ -1,4 +1,4 @@
-"""Reads an inventory in Ansible's INI format, which `configparser` cannot: a host's line is a shell's list of words."""
+"""Reads an inventory in Ansible's INI format. `configparser` cannot, because host lines are split like shell commands."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _NAME = re.compile(r"[\w.-]+")
 
 
 def is_ini(text: str) -> bool:
-    """Whether a section begins before any line that is a key of YAML. Later ones may be part of a YAML text."""
+    """Return whether a section header precedes the first YAML key. A later header may be part of a YAML string."""
     for line in map(str.strip, text.splitlines()):
         if _SECTION.fullmatch(line):
             return True

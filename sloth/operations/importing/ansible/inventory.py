@@ -27,7 +27,7 @@ class Member:
     from_files: dict[str, Setting] = field(default_factory=dict)  # those of group_vars or host_vars
 
     def list_ancestors(self) -> list[Member]:
-        """List the groups that it is in, also through other groups."""
+        """List the groups that contain this host or group, directly or through other groups."""
         found = list(self.parents)
         for group in found:
             found.extend(parent for parent in group.parents if parent not in found)
@@ -39,7 +39,7 @@ class Member:
 
 
 class Inventory:
-    """All that an inventory's files say."""
+    """The hosts, groups and variables that the files of an Ansible inventory define."""
 
     def __init__(self) -> None:
         self.hosts: dict[str, Member] = {}
@@ -48,7 +48,7 @@ class Inventory:
         self.unread: list[Setting] = []
 
     def add_group(self, name: str, where: Setting, parent: Member | None = None) -> Member:
-        """Return the group of that name. Raises ConfigError if it would contain itself."""
+        """Return the group `name`, and create the group if needed. Raises ConfigError if the group would contain itself."""
         group = self.groups.setdefault(name, Member(name, Setting(name, f"group {name}", where.file, where.line)))
         if parent and parent not in group.parents:
             if group is parent or name == "all" or group in parent.list_ancestors():
@@ -97,7 +97,7 @@ class Inventory:
         return list(dict.fromkeys(host for group in groups for host in group.hosts))
 
     def merge_variables(self, host: Member) -> dict[str, Setting]:
-        """Return the definition that counts for each variable of a host."""
+        """Return the effective definition of each variable of a host."""
         groups = sorted({self.groups["all"], *host.list_ancestors()}, key=_rank)
         layers = [*(group.inline for group in groups), *(group.from_files for group in groups), host.inline, host.from_files]
         return {name: setting for layer in layers for name, setting in layer.items() if name != "ansible_group_priority"}

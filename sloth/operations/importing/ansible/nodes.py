@@ -55,7 +55,10 @@ def select(variables: Setting, patterns: Iterable[str]) -> list[Setting]:
 
 
 def skip_features(draft: Draft, variables: Setting, features: Mapping[str, str]) -> None:
-    """Skip the variables of features that are off. `features`: each switch, off by default, and the pattern of its settings."""
+    """Skip the variables of disabled features.
+
+    `features` maps each switch, which is off by default, to the pattern of its settings.
+    """
     for switch, pattern in features.items():
         if not variables[switch] or variables[switch].switch is False:
             draft.skip(f"`{switch}` is off", *select(variables, (switch, pattern)))

@@ -23,7 +23,7 @@ _CONNECTION = re.compile(r"ansible_(ssh_)?(host|user|port)")
 
 
 class _Unknown:
-    """A value that can be printed, as a mark, but not computed with."""
+    """An unknown value, which a template can print as a marker but cannot compute with."""
 
     def __init__(self, text: str = UNKNOWN) -> None:
         self.printed = text
@@ -38,7 +38,7 @@ class _Unknown:
 
 
 class _Undefined(ChainableUndefined, StrictUndefined):
-    """As Ansible's: `a.b | default(1)` works without `a`."""
+    """An undefined variable that behaves as in Ansible: `a.b | default(1)` works even if `a` is undefined."""
 
 
 class _Lookup:

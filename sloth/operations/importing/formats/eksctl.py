@@ -1,4 +1,4 @@
-"""A ClusterConfig of eksctl becomes a cluster at EKS. Fields: eksctl-io/eksctl, examples."""
+"""Converts an eksctl ClusterConfig to the spec of an EKS cluster. The fields follow the examples in eksctl-io/eksctl."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def matches(document: Setting) -> bool:
 
 
 def convert(draft: Draft, document: Setting) -> None:
-    """Fill the draft."""
+    """Fill the draft from an eksctl ClusterConfig."""
     for setting in document.walk():
         setting.ignores_case = True  # as Go's reader of JSON
     kubernetes.carry_name(draft, document["metadata.name"], "eks")
@@ -178,7 +178,7 @@ def _one_or_all(texts: list[str]) -> str | list[str] | None:
 
 
 def _find_limit(boundary: Setting, inline: Setting) -> str:
-    """Say why a role with only its attached policies could do more than the old one."""
+    """Return the reason why a role with only the attached policies could be allowed more than the old role, or ""."""
     if boundary:
         return _BOUNDARY
     return _DENIES if any(inner.unknown or "Deny" in inner.text for inner in inline.walk()) else ""

@@ -1,4 +1,7 @@
-"""A configuration of hetzner-k3s, 1.x or 2.x, becomes K3s at Hetzner. Defaults: vitobotta/hetzner-k3s, src/configuration."""
+"""Converts a hetzner-k3s 1.x or 2.x configuration to a spec for K3s at Hetzner.
+
+The defaults follow src/configuration in vitobotta/hetzner-k3s.
+"""
 
 from __future__ import annotations
 
@@ -48,12 +51,12 @@ _CONTROLLERS = {"cloud_controller_manager": "hcloud-ccm", "csi_driver": "hcloud-
 
 
 def matches(document: Setting) -> bool:
-    """Whether the document is hetzner-k3s'."""
+    """Return whether the document is a hetzner-k3s configuration."""
     return bool(_find(document, "masters_pool")["instance_type"].file)
 
 
 def convert(draft: Draft, document: Setting) -> None:
-    """Fill the draft."""
+    """Fill the draft from a hetzner-k3s configuration."""
     kubernetes.carry_name(draft, document["cluster_name"], "k3s")
     kubernetes.carry_version(draft, "k3s", document["k3s_version"])
     draft.skip_same(document, _SAME)
@@ -83,7 +86,7 @@ def convert(draft: Draft, document: Setting) -> None:
 
 
 def _find(parent: Setting, path: str) -> Setting:
-    """Return a setting by today's name, or by its earlier one."""
+    """Return a setting by its current name, or else by its name in older versions of hetzner-k3s."""
     found = parent[path]
     return found if found or found.file or path not in _OLD_NAMES else parent[_OLD_NAMES[path]]
 
@@ -145,7 +148,7 @@ def _carry_pool(draft: Draft, document: Setting, entry: Setting, role: str) -> N
 
 
 def _inherit(document: Setting, pool: Setting, name: str) -> Setting:
-    """A pool's own list replaces the cluster's, even if it is empty."""
+    """Return the pool's list `name`, or else the cluster's list. The pool's list wins even if it is empty."""
     own = _find(pool, name)
     return _find(document, name) if own.value is None else own
 

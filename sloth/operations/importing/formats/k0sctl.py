@@ -1,4 +1,4 @@
-"""k0sctl.yaml becomes kubeadm on the same hosts. Fields: the README of k0sproject/k0sctl."""
+"""Converts k0sctl.yaml to a spec for kubeadm on the same hosts. The fields follow the README of k0sproject/k0sctl."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def is_k0s_config(document: Setting) -> bool:
 
 
 def convert(draft: Draft, document: Setting) -> None:
-    """Fill the draft."""
+    """Fill the draft from a k0sctl configuration."""
     k0s = document["spec.k0s"]
     config = k0s["config"] or next(filter(is_k0s_config, draft.roots), Setting())
     kubernetes.carry_name(draft, document["metadata.name"], "k0s-cluster")

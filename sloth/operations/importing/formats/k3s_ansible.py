@@ -1,4 +1,7 @@
-"""An inventory of k3s-ansible becomes K3s on the same hosts. Variables: k3s-io/k3s-ansible and techno-tim/k3s-ansible."""
+"""Converts a k3s-ansible inventory to a spec for K3s on the same hosts.
+
+The variables follow k3s-io/k3s-ansible and techno-tim/k3s-ansible.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ def matches(inventory: Inventory) -> bool:
 
 
 def convert(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
-    """Fill the draft."""
+    """Fill the draft from a k3s-ansible inventory."""
     nodes = read_nodes(draft, inventory, environment, inventory.list_hosts(*_SERVERS), inventory.list_hosts(*_AGENTS))
     first = next(iter(nodes.values()))
     kubernetes.carry_name(draft, first["cluster_context"], "k3s")

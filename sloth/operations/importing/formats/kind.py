@@ -1,4 +1,4 @@
-"""A configuration of kind becomes kubeadm in containers on this machine."""
+"""Converts a kind configuration to a spec for kubeadm in containers on this machine."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _COMPONENTS = {"apiServer": "apiServer", "controllerManager": "controllerManager
 
 
 def matches(document: Setting) -> bool:
-    """Whether the document is kind's."""
+    """Return whether the document is a kind configuration."""
     return document["apiVersion"].text.startswith(("kind.x-k8s.io/", "kind.sigs.k8s.io/"))
 
 
 def convert(draft: Draft, document: Setting) -> None:
-    """Fill the draft."""
+    """Fill the draft from a kind configuration."""
     entries = list(document["nodes"]) or [Setting()]
     kubernetes.carry_name(draft, document["name"], "kind")
     _carry_images(draft, [entry["image"] for entry in entries if entry["image"]])

@@ -1,4 +1,7 @@
-"""An inventory of kubespray becomes kubeadm on the same hosts. Variables: kubernetes-sigs/kubespray, inventory/sample."""
+"""Converts a kubespray inventory to a spec for kubeadm on the same hosts.
+
+The variables follow inventory/sample in kubernetes-sigs/kubespray.
+"""
 
 from __future__ import annotations
 
@@ -80,14 +83,14 @@ def matches(inventory: Inventory) -> bool:
 
 
 def add_playbook_groups(inventory: Inventory) -> None:
-    """Add the groups that kubespray makes itself, if the inventory is one of its."""
+    """Add the groups that kubespray's playbook creates at run time, if this is a kubespray inventory."""
     if matches(inventory):
         for name, sources in _PLAYBOOK_GROUPS.items():
             inventory.group_hosts(name, inventory.list_hosts(*sources))
 
 
 def convert(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
-    """Fill the draft."""
+    """Fill the draft from a kubespray inventory."""
     control = inventory.list_hosts(*_CONTROL)
     if "etcd" in inventory.groups and set(inventory.list_hosts("etcd")) != set(control):
         draft.note("the group etcd is not carried over: sloth runs etcd on exactly the control-plane nodes")
@@ -194,7 +197,10 @@ def _carry_network(draft: Draft, variables: Setting) -> None:
 
 
 def _carry_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflectors: bool) -> None:
-    """Keep Calico only if the inventory configures it: it is kubespray's default, and has never run under sloth."""
+    """Import the pod network.
+
+    Calico stays only if the inventory configures it, because Calico is kubespray's default and has never run under sloth.
+    """
     plugin = nodes[0]["kube_network_plugin"]
     name = plugin.text or "calico"
     settings = [setting for variables in nodes for setting in select(variables, _OF_CALICO)]
@@ -227,7 +233,7 @@ def _carry_addons(draft: Draft, variables: Setting) -> None:
 
 
 def _carry_metallb(draft: Draft, variables: Setting) -> None:
-    """Take the ranges that any Service may get, and that are announced in layer 2: the addon has one such pool."""
+    """Import the MetalLB ranges that any Service may get and that are announced in layer 2. The addon has only one such pool."""
     ranges: list[Setting] = []
     sources = [variables["metallb_enabled"]]
     if variables["metallb_protocol"].text in ("", "layer2") and variables["metallb_auto_assign"].switch is not False:

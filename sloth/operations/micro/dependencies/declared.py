@@ -1,4 +1,4 @@
-"""Refuses declarations of libraries that uv would not follow."""
+"""Reads a project's dependency declarations, and rejects the declarations that uv would ignore."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _OTHER_TABLES = (("poetry", "dependencies"), ("poetry", "source"), ("pdm", "sour
 
 
 def name_requirement(requirement: str) -> str:
-    """Return `shop-common` for `Shop_Common[all]>=1`."""
+    """Return the normalized package name of a requirement: `shop-common` for `Shop_Common[all]>=1`."""
     return re.sub(r"[-_.]+", "-", re.split(r"[^\w.-]", requirement.strip())[0]).lower()
 
 
 def read_table(project: Project, *keys: str) -> Any:
-    """Return that part of pyproject.toml, or an empty table."""
+    """Return the table of pyproject.toml at the path `keys`, or an empty table."""
     found: Any = project.document
     for key in keys:
         found = found.get(key, {}) if isinstance(found, dict) else {}
@@ -48,7 +48,7 @@ def check_declarations(project: Project, lock: Path | None, *, locking: bool = F
 
 
 def list_requirements(project: Project) -> list[str]:
-    """Return all that the file asks for: also in extras and groups, for builds, and as overrides."""
+    """Return all requirements in pyproject.toml, including extras, groups, build requirements and overrides."""
     groups = [list(project.dependencies), read_table(project, "build-system", "requires")]
     groups += [read_table(project, "tool", "uv", f"{kind}-dependencies") for kind in ("dev", "override", "constraint")]
     for table in (read_table(project, "dependency-groups"), read_table(project, "project", "optional-dependencies")):
@@ -63,7 +63,10 @@ def list_sources(project: Project) -> list[str]:
 
 
 def _find_unused_sources(project: Project) -> Iterator[str]:
-    """Uv ignores the source of a misspelt name or of an indirect dependency, and asks the index."""
+    """Yield a problem for each source without effect.
+
+    uv ignores the source of a misspelt name or of an indirect dependency, and uses the index.
+    """
     if read_table(project, "tool", "uv", "workspace") or "dependencies" in project.dynamic:
         return  # other files have requirements too
     wanted = set(map(name_requirement, list_requirements(project)))
@@ -74,14 +77,14 @@ def _find_unused_sources(project: Project) -> Iterator[str]:
 
 
 def refuse_sources(project: Project, problems: list[str]) -> None:
-    """Raise ConfigError if there are any."""
+    """Raise ConfigError if `problems` lists any problem with the sources of the libraries."""
     if problems:
         summary = f"the libraries of {project.name} cannot be taken from their own sources"
         raise ConfigError("micro/unknown-source", summary, detail="\n".join(problems), hint="sloth explain micro/unknown-source")
 
 
 def locate_requirement(project: Project, name: str) -> str:
-    """Return the file and line that ask for a library, else those of the list."""
+    """Return the file and line that require a library, or else the file and line of the `dependencies` list."""
     spelled = "[-_.]+".join(map(re.escape, name.split("-")))
     return _locate(project, rf"""["']{spelled}(?![\w.-])""", r"dependencies\s*=")
 
@@ -102,7 +105,7 @@ def _find_unread(project: Project) -> Iterator[str]:
 
 
 def _locate(project: Project, *patterns: str) -> str:
-    """Find the line by its text: tomllib keeps no positions."""
+    """Return `FILE:LINE` of the first match in pyproject.toml. The text is searched because tomllib keeps no positions."""
     lines = (project.folder / FILE).read_text("utf-8-sig").split("\n")
     for pattern in patterns:
         for number, line in enumerate(lines, 1):

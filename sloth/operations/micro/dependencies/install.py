@@ -1,4 +1,4 @@
-"""The work of `sloth micro install`."""
+"""Implements `sloth micro install`."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def install_project(options: Options, *, update: bool) -> Outcome:
 
 
 def _refuse_strangers(project: Project, lock: Path | None) -> None:
-    """Ask no index for sloth, or for a library that was installed from a folder."""
+    """Raise ConfigError if an index would be asked for sloth itself, or for a library that was installed from a directory."""
     from_index = {name_requirement(each) for each in list_requirements(project) if "@" not in each}
     from_index -= set(map(name_requirement, list_sources(project)))
     reasons = dict.fromkeys(
@@ -62,7 +62,10 @@ def _refuse_strangers(project: Project, lock: Path | None) -> None:
 
 
 def _link_sloth(project: Project) -> None:
-    """Add a folder to the end of the environment's path. It is no installed package, so `uv sync` leaves it."""
+    """Link sloth and its libraries into `.venv` through a directory at the end of the path.
+
+    The directory is not an installed package, so `uv sync` keeps it.
+    """
     linked = project.folder / LINKED
     with explain_write_errors(linked):
         shutil.rmtree(linked, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""The project's Python: uv chooses it for `.venv`, and the image follows."""
+"""Determines the project's Python version. uv chooses the version for `.venv`, and the image uses the same version."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _ORDERINGS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": opera
 
 @dataclass(frozen=True)
 class ProjectPython:
-    """A version such as `3.12`, the file that names it if one does, and its program on this machine if that is known."""
+    """A Python version such as `3.12`, with the file that sets the version and the local executable, if they are known."""
 
     version: str
     named_by: str = ""
@@ -36,7 +36,7 @@ class ProjectPython:
 
 
 def choose_interpreter(uv: Uv, project: Project, lock: Path | None, say: Callable[[str], None]) -> str:
-    """Return the program that uv chooses for `.venv`. Raises SlothError."""
+    """Return the Python executable that uv chooses for `.venv`. Raises SlothError."""
     environment = project.folder / ".venv"
     own = environment / "bin/python"
     exists = own.exists()
@@ -59,7 +59,10 @@ def choose_interpreter(uv: Uv, project: Project, lock: Path | None, say: Callabl
 
 
 def find_project_python(project: Project, lock: Path | None) -> ProjectPython:
-    """Return that of `.venv`, else of `.python-version`, else one that `requires-python` allows. Raises ConfigError."""
+    """Return the Python of `.venv`, else of `.python-version`, else a version that `requires-python` allows.
+
+    Raises ConfigError.
+    """
     matching = _resolve_pin(project, _read_pin(project, lock))
     pinned = matching[0] if len(matching) == 1 else ""
     if pinned:
@@ -111,7 +114,7 @@ def advise_pin(version: str) -> str:
 
 
 def _satisfies(release: tuple[int, ...], sign: str, written: str, wildcard: str) -> bool:
-    """Compare as PEP 440 does for final releases."""
+    """Return whether a release satisfies one version clause, by the rules of PEP 440 for final releases."""
     prefix = numbers(written)
     bound = (*prefix, 0, 0)[:3]
     if sign in _ORDERINGS:
@@ -123,7 +126,7 @@ def _satisfies(release: tuple[int, ...], sign: str, written: str, wildcard: str)
 
 
 def _choose_default(project: Project) -> str:
-    """Prefer sloth's own, which runs a project that has no `.venv`."""
+    """Return an allowed Python version. sloth's own version is preferred, because it runs a project that has no `.venv`."""
     for version in (OWN_PYTHON, *_SUPPORTED):
         if is_allowed(project, version):
             return version
@@ -139,7 +142,10 @@ def _require_allowed(project: Project, version: str, origin: str) -> None:
 
 
 def _refuse_lost_additions(project: Project, lock: Path | None, version: str) -> None:
-    """Refuse if `.venv` has what the lock cannot bring back: uv deletes an environment of another Python."""
+    """Raise ConfigError if `.venv` holds anything that the lock cannot restore.
+
+    uv deletes an environment of another Python version.
+    """
     locked = {each["name"] for each in read_locked(lock)} if lock else set()
     added = sorted(list_installed(project).keys() - locked - _SEEDED)
     added += [file.name for file in project.folder.glob(".venv/pip.conf")]
@@ -154,7 +160,7 @@ def _refuse_lost_additions(project: Project, lock: Path | None, version: str) ->
 
 
 def _list_folders(project: Project, lock: Path | None) -> list[Path]:
-    """Return the project's folder and those above it in its workspace."""
+    """Return the project's directory and its parent directories within the workspace."""
     return [project.folder, *(each for each in project.folder.parents if lock and each.is_relative_to(lock.parent))]
 
 

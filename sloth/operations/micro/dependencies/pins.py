@@ -1,4 +1,4 @@
-"""The libraries that sloth.micro itself needs."""
+"""Reads and installs the pinned libraries that sloth.micro itself needs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _ONLY_FOR_COMMANDS = {"jsonschema", "packaging", "paramiko", "pyrage", "python-d
 
 
 def read_pins() -> dict[str, str]:
-    """Requirements with hashes of what services import, by requirement: sloth's pins without those of its commands."""
+    """Return the hashed pins of the libraries that services import, by requirement.
+
+    Libraries that only commands need are omitted.
+    """
     places = (PACKAGE / "micro-requirements.txt", PACKAGE.parent / "requirements/micro.txt")
     blocks = re.split(r"^(?=\w)", next(path for path in places if path.is_file()).read_text("utf-8"), flags=re.M)[1:]
     wanted = {"sloth-kubernetes"}
@@ -25,7 +28,7 @@ def read_pins() -> dict[str, str]:
 
 
 def install_pins(pins: Iterable[str], site: Path, *options: str | Path) -> None:
-    """Unpack wheels into a folder. The hashes decide, whichever index has them. Raises MachinesError."""
+    """Unpack the pinned wheels into a directory, from any index whose files match the hashes. Raises MachinesError."""
     file = site.with_name("sloth-requirements.txt")
     file.write_text("\n".join(pins), encoding="utf-8")
     words = [

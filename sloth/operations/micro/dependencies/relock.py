@@ -20,7 +20,10 @@ from sloth.operations.micro.project import Project
 
 
 def require_indexes(uv: Uv, project: Project, lock: Path, *, update: bool = False) -> None:
-    """Refuse before another index is asked: to resolve, uv may run the build of a stranger's package. Raises ConfigError."""
+    """Raise ConfigError if relocking needs a private index that is not configured.
+
+    This precedes any request to another index, because uv may build an untrusted package while resolving.
+    """
     known, needed = uv.list_indexes(), _list_needed(project, lock)
     missing = {name: places - known for name, places in _list_private(project, lock).items() if name in needed}
     if any(missing.values()) and (update or not uv.is_lock_current()):
@@ -28,7 +31,7 @@ def require_indexes(uv: Uv, project: Project, lock: Path, *, update: bool = Fals
 
 
 def renew_lock(uv: Uv, project: Project, lock: Path, python: str, *, update: bool) -> None:
-    """Lock again, and undo that if a library would change its index. Raises SlothError."""
+    """Update the lock file, and restore the old file if a library would move to another index. Raises SlothError."""
     require_indexes(uv, project, lock, update=update)
     before = _list_private(project, lock)
     with explain_write_errors(lock):
@@ -44,14 +47,18 @@ def renew_lock(uv: Uv, project: Project, lock: Path, python: str, *, update: boo
 
 
 def _list_private(project: Project, lock: Path) -> dict[str, set[str]]:
-    """A mirror cannot be told from a private index, so only PyPI is public. A source in the project is the user's choice."""
+    """Return the indexes of each library that is locked from a private index.
+
+    Only PyPI counts as public, because a mirror looks like a private index. Libraries with a source in the project are the user's
+    choice, and are omitted.
+    """
     chosen = set(map(name_requirement, list_sources(project)))
     found = list_registries(lock)
     return {name: places for name, places in found.items() if name not in chosen and not all(map(PUBLIC.match, places))}
 
 
 def _list_needed(project: Project, lock: Path) -> set[str]:
-    """Leave out what the project no longer asks for, so that a library can be removed together with its index."""
+    """Return the libraries that the project still needs, so that a library can be removed together with its index."""
     packages = read_locked(lock)
     needed = {each["name"] for each in packages if each["source"].keys() & {"editable", "virtual"}}
     if not any(each.endswith("dependencies") for each in project.dynamic):

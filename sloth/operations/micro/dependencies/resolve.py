@@ -31,17 +31,17 @@ def read_packages(file: Path) -> list[Package]:
 
 
 def has_own_source(package: Package) -> bool:
-    """Whether it comes from a folder, a file, an address or Git, and not from an index."""
+    """Return whether a package comes from a directory, a file, a URL or Git, rather than from an index."""
     return bool(package.keys() & {"directory", "archive", "vcs"})
 
 
 def is_local(package: Package) -> bool:
-    """Whether its content can change while its entry stays the same."""
+    """Return whether a package is a local directory or archive, whose content can change while its entry stays the same."""
     return "directory" in package or "path" in package.get("archive", {})
 
 
 def export_lock(uv: Uv, lock: Path, file: Path, interpreter: str) -> None:
-    """Write what uv.lock says, without the groups for development. Raises MachinesError, also for an outdated lock."""
+    """Export uv.lock to `file`, without the development groups. Raises MachinesError, also if the lock is outdated."""
     words = ["export", "--locked", "--no-default-groups", "--no-emit-project", "--no-editable", "--no-header"]
     words += [f"--prune={name}" for name in OWN_NAMES]
     words += ["--python", interpreter] if interpreter else []
@@ -49,7 +49,10 @@ def export_lock(uv: Uv, lock: Path, file: Path, interpreter: str) -> None:
 
 
 def resolve_unlocked(uv: Uv, project: Project, file: Path, earlier: Sequence[Package], platform: Sequence[str]) -> None:
-    """Prefer the versions in `.venv`, which were tested, then those of the last image, then sloth's. Raises SlothError."""
+    """Resolve the libraries of a project without a lock.
+
+    Prefers the tested versions in `.venv`, then the versions of the last image, then sloth's pins. Raises SlothError.
+    """
     versions = dict(re.findall(r"^([\w.-]+)==([^\s;]+)", "\n".join(read_pins()), re.M))
     versions |= {each["name"]: each["version"] for each in earlier if "version" in each}
     versions |= {name: each.version for name, each in list_installed(project).items()}
@@ -62,7 +65,7 @@ def resolve_unlocked(uv: Uv, project: Project, file: Path, earlier: Sequence[Pac
 
 
 def check_installed_sources(project: Project, packages: Sequence[Package]) -> None:
-    """Refuse to take from an index what was installed by hand, as with `pip install ../common`. Raises ConfigError."""
+    """Raise ConfigError if a library that was installed by hand, as with `pip install ../common`, would come from an index."""
     by_hand = {name for name, each in list_installed(project).items() if each.read_text("direct_url.json")}
     swapped = by_hand & {each["name"] for each in packages} - {each["name"] for each in packages if has_own_source(each)}
     why = "in .venv is from a directory or an address, and the image would get the index's: name its source in [tool.uv.sources]"
@@ -82,13 +85,17 @@ def list_inputs(uv: Uv, project: Project) -> list[object]:
 
 
 def _write_preferences(file: Path, versions: Mapping[str, str]) -> None:
-    """Uv keeps the versions that it finds in its output file, where they fit."""
+    """Write the preferred versions to uv's output file. uv keeps the versions that it finds there, if they fit."""
     tables = [f"[[packages]]\nname = {json.dumps(name)}\nversion = {json.dumps(each)}\n" for name, each in versions.items()]
     file.write_text('lock-version = "1.0"\ncreated-by = "sloth"\n' + "".join(tables), encoding="utf-8")
 
 
 def _choose_input(project: Project, scratch: Path) -> Path:
-    """Uv refuses a project without name or version. Unless that has sources, its list says all."""
+    """Return the file that uv compiles.
+
+    uv rejects a project without a name or version, so a plain list of requirements replaces such a pyproject.toml unless it has
+    sources.
+    """
     if {"name", "version"} <= {*read_table(project, "project"), *project.dynamic} or read_table(project, "tool", "uv", "sources"):
         return project.folder / FILE
     wanted = [each for each in project.dependencies if name_requirement(each) not in OWN_NAMES]

@@ -47,14 +47,14 @@ _CONNECTION = {
 
 @dataclass(frozen=True)
 class Uv:
-    """uv in one folder. Addresses are passed as `variables`, because they may hold a password."""
+    """Runs uv in one directory. Index URLs are passed in the environment `variables`, because they may hold a password."""
 
     folder: Path
     variables: Mapping[str, str]
     options: tuple[str, ...] = ()
 
     def run(self, *words: str | Path, failure: str, hint: str = "sloth explain micro/dependencies") -> str:
-        """Return what it prints. Raises MachinesError with `failure` as its summary."""
+        """Run uv and return its standard output. Raises MachinesError with `failure` as the summary."""
         env = {"UV_PYTHON_DOWNLOADS": "never", **self.variables}
         env |= {name: value for name, value in os.environ.items() if name not in _DROPPED}
         env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)])
@@ -80,7 +80,7 @@ class Uv:
         return True
 
     def list_indexes(self) -> set[str]:
-        """Return those that a variable or a file names, as a lock spells them."""
+        """Return the indexes that environment variables or settings files name, in the form that a lock file uses."""
         env = {**self.variables, **os.environ}
         words = " ".join(env.get(name, "") for name in (*_SOURCES.values(), "UV_INDEX", "UV_DEFAULT_INDEX"))
         found = {_normalize(re.sub(r"^[\w.-]+=", "", each), self.folder) for each in words.replace(",", " ").split()}
@@ -101,7 +101,7 @@ def find_lock(folder: Path) -> Path | None:
 
 
 def configure_uv(folder: Path, lock: Path | None = None) -> Uv:
-    """Pass pip's settings on. uv reads none of them, so it would ask the public index for a private package.
+    """Return a uv runner with pip's settings. uv reads none of them, so it would ask the public index for a private package.
 
     A current lock has chosen its sources: pip's count only if it names them. Raises MachinesError.
     """
@@ -158,7 +158,7 @@ def read_locked(lock: Path) -> list[dict[str, Any]]:
 
 
 def list_registries(lock: Path) -> dict[str, set[str]]:
-    """Return the indexes of each library that is locked from one."""
+    """Return the indexes of each library that the lock takes from an index."""
     found: dict[str, set[str]] = {}
     for each in read_locked(lock):
         if place := each["source"].get("registry"):
@@ -167,7 +167,7 @@ def list_registries(lock: Path) -> dict[str, set[str]]:
 
 
 def list_setting_files(folder: Path) -> list[Path]:
-    """Return where uv may find settings, besides the project's own pyproject.toml."""
+    """Return the files in which uv may find settings, besides the project's own pyproject.toml."""
     files = [each / "pyproject.toml" for each in folder.parents]  # of a workspace
     files += [each / "uv.toml" for each in (folder, *folder.parents)]
     homes = [os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config", "/etc"]
@@ -181,7 +181,10 @@ def _read_settings(file: Path) -> Any:
 
 
 def _read_pip_settings(folder: Path) -> dict[str, str]:
-    """Read them in pip's order (https://pip.pypa.io/en/stable/topics/configuration). pip itself may not be installed."""
+    """Read pip's settings in pip's order (https://pip.pypa.io/en/stable/topics/configuration).
+
+    pip itself may not be installed.
+    """
     home = Path.home()
     places = [Path(each, "pip") for each in os.environ.get("XDG_CONFIG_DIRS", "/etc/xdg").split(os.pathsep)]
     places += [Path("/etc"), Path("/Library/Application Support/pip"), home / ".pip", home / "Library/Application Support/pip"]

@@ -1,4 +1,4 @@
-"""The work of `sloth micro deploy` and `undeploy` on a cluster."""
+"""Implements `sloth micro deploy` and `sloth micro undeploy` against a cluster."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _MIGRATION_SECONDS = 300  # also with `--wait 0`: the rollout depends on it
 
 
 def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_events: bool = False) -> Outcome:
-    """Nothing changes before the whole plan is known and shown. Raises SlothError."""
+    """Deploy a release to the cluster. Nothing changes before the whole plan is known and shown. Raises SlothError."""
     user, name, namespace = release.options.user, release.project.name, release.namespace
     with open_target(release.options, release.request.where) as target:
         delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
@@ -119,7 +119,7 @@ def _await_address(release: Release, target: Target, objects: Sequence[Object], 
 
 
 def _check_neighbours(release: Release, target: Target, shared: gateway.Installed | None) -> None:
-    """Refuse or announce what goes wrong beside other deployments. Raises SlothError."""
+    """Check for conflicts with other deployments on the cluster, and refuse or warn. Raises SlothError."""
     check_prefixed_apps(release, target)
     neighbours.warn_of_omissions(release, shared)
     neighbours.refuse_inherited_broker(release, target)
@@ -147,7 +147,7 @@ def _format_plan(release: Release, target: Target, home: Home, changes: Sequence
 
 
 def _list_deletions(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return those that need consent."""
+    """Return the deletions that need the user's consent."""
     deleted = [each for each in changes if each["action"] == "delete"]
     return [each for each in deleted if not broker_stage.is_left_from_move(each, home.project, home.broker)]
 
@@ -155,7 +155,10 @@ def _list_deletions(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[
 def _roll_out(
     release: Release, target: Target, home: Home, proposal: Proposal, wait: float, *, gateway_last: bool = False
 ) -> None:
-    """Apply the plan and wait for the new pods; in a move, also until the old ones are gone. Raises SlothError."""
+    """Apply the plan and wait for the new pods. During a move to JetStream, also wait until the old pods are gone.
+
+    Raises SlothError.
+    """
     is_unfinished = home.is_moving
     is_final = any(each.entry.name == name_mover(home.project) for each in proposal.changes)
     rollout = Rollout(target, home.project, home.namespace, proposal, wait=wait, say=release.options.user.notify)
@@ -172,7 +175,7 @@ def _roll_out(
 def _finish_move(
     release: Release, target: Target, home: Home, shared: gateway.Installed | None, wait: float
 ) -> list[dict[str, Any]]:
-    """Delete the old server and the mover, and return the changes. Raises SlothError."""
+    """Delete the plain NATS server and the event mover after a move to JetStream, and return the changes. Raises SlothError."""
     moved = replace(home, broker=home.broker and replace(home.broker, stage="jetstream"))
     remaining, _ = _create_objects(release, target, moved, shared)
     proposal = _compare_again(release, target, moved, remaining, [])
@@ -183,7 +186,7 @@ def _finish_move(
 def _create_objects(
     release: Release, target: Target, home: Home, shared: gateway.Installed | None
 ) -> tuple[list[Object], gateway.Installed | None]:
-    """Return them, and the gateway that will serve them.
+    """Return the release's Kubernetes objects, and the gateway that will serve them.
 
     Behind another project's gateway, services trust what that trusts, unless they have an issuer of their own.
     """
@@ -210,7 +213,7 @@ def _create_objects(
 
 
 def _check_gateway(release: Release, target: Target, serving: gateway.Installed | None, objects: Sequence[Object]) -> None:
-    """Check that it will serve the routes, and that it alone can connect. Raises SlothError."""
+    """Check that the gateway will serve the routes, and that only the gateway can connect to the services. Raises SlothError."""
     if serving and serving.settings:
         refusals.check_planned(release, target, serving, objects)
     if not release.settings.network_policy:
@@ -228,7 +231,10 @@ def _check_gateway(release: Release, target: Target, serving: gateway.Installed 
 def _compare_again(
     release: Release, target: Target, home: Home, objects: Sequence[Object], shown: Sequence[dict[str, Any]]
 ) -> Proposal:
-    """Renew the plan, because a migration or a move takes time. It must not lose more than was shown. Raises SlothError."""
+    """Compute the plan again, because a migration or a move to JetStream takes time.
+
+    Raises SlothError if the new plan would lose more than the plan that was shown.
+    """
     proposal = plan.compare(target, release.project.name, release.namespace, objects)
     changes = plan.list_changes(proposal)
     deletions = _list_deletions(home, changes)
@@ -243,7 +249,7 @@ def _compare_again(
 
 
 def prepare_namespace(options: Options, where: Where) -> Outcome:
-    """Create the project's namespace and its database's password, which no export has. Raises SlothError."""
+    """Create the project's namespace and the database's password, which exports do not contain. Raises SlothError."""
     project = load_project(Path())
     namespace = choose_namespace(project, where)
     settings = read_deploy_settings(project, namespace)
@@ -273,7 +279,7 @@ def _choose_delivery(release: Release, target: Target) -> Delivery:
 
 
 def require_secrets(target: Target, namespace: str, objects: Sequence[Object]) -> None:
-    """Without them, pods would wait for ever."""
+    """Raise KubernetesError if a Secret that the pods need is missing, because the pods would wait forever."""
     pods = [each["spec"]["template"]["spec"] for each in objects if each["kind"] in ("Deployment", "Job")]
     wanted = {
         each["secretRef"]["name"] for pod in pods for each in pod["containers"][0].get("envFrom", ()) if "secretRef" in each
@@ -306,7 +312,10 @@ def announce(
 
 
 def _remove_unused(target: Target, project: str) -> None:
-    """The kubelet never collects loaded images. Those of ReplicaSets and of the history stay, for a rollback."""
+    """Remove the project's unused images from the nodes, because the kubelet never collects loaded images.
+
+    Images of ReplicaSets and of the history stay for a rollback.
+    """
     kinds = ("pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs")
     lists, kept = list(map(target.list_all, kinds)), history.list_kept_images(target)
     if target.own and kept is not None and None not in lists:
@@ -343,7 +352,10 @@ def _report(release: Release, target: Target, data: dict[str, Any]) -> Outcome:
 
 
 def deliver_images(release: Release) -> Outcome:
-    """For rendered manifests and charts. With a registry, no cluster is asked. Raises SlothError."""
+    """Build and deliver the images for rendered manifests and charts. With a registry, no cluster is contacted.
+
+    Raises SlothError.
+    """
     if release.registry:
         delivery: Delivery = ToRegistry(release.registry, release.list_registries())
         images = release.build(AMD64, gateway=release.settings.gateway)
@@ -357,7 +369,7 @@ def deliver_images(release: Release) -> Outcome:
 
 
 def undeploy(options: Options, where: Where, *, dry_run: bool, yes: bool) -> Outcome:
-    """Delete the members of the project's set. Its namespace stays. Raises SlothError."""
+    """Delete the objects that the project has deployed. The namespace stays. Raises SlothError."""
     project = load_project(Path())
     name, namespace = project.name, choose_namespace(project, where)
     with open_target(options, where) as target:

@@ -1,4 +1,4 @@
-"""The objects of a project's own broker. It asks for no password, so only the project's pods may connect."""
+"""Builds the Kubernetes objects of a project's own broker. The broker has no password, so only the project's pods may connect."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def name_plain(project: str) -> str:
 
 
 def name_jetstream(project: str) -> str:
-    """Leave room for the hash in the labels of a StatefulSet's pods."""
+    """Return the name of the JetStream server, short enough to leave room for the hash in a StatefulSet's pod labels."""
     return f"jetstream-{project}"[:52].rstrip("-")
 
 
@@ -94,7 +94,10 @@ def _create_plain(home: Home, broker: OwnBroker) -> list[Object]:
 
 
 def _create_jetstream(home: Home, broker: OwnBroker) -> list[Object]:
-    """Use a StatefulSet: a Deployment replaces a deleted pod while that still writes."""
+    """Return the objects of the JetStream server.
+
+    The server is a StatefulSet, because a Deployment replaces a deleted pod while that pod still writes.
+    """
     name = name_jetstream(home.project)
     usable = min(quantity(broker.size), quantity(broker.capacity or broker.size))
     container = _create_server(

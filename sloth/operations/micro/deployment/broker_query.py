@@ -1,4 +1,4 @@
-"""Asks a deployed broker from a service's pod: only those may connect to it."""
+"""Queries a deployed broker from a service's pod, because only the project's pods may connect to the broker."""
 
 from __future__ import annotations
 

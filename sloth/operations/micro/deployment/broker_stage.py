@@ -77,7 +77,7 @@ def choose_exported_broker(release: Release, earlier: str | None = None) -> OwnB
 
 
 def _fit_claim(release: Release, claim: Object | None) -> OwnBroker:
-    """Take what the settings leave open from the existing claim, which can neither shrink nor change its class."""
+    """Return a JetStream broker whose unset size and class come from the existing claim, which cannot shrink or change class."""
     size, storage_class = release.settings.jetstream_size, release.settings.jetstream_class
     if not claim:
         return OwnBroker(stage="jetstream", size=size or DEFAULT_SIZE, storage_class=storage_class)
@@ -94,7 +94,11 @@ def _fit_claim(release: Release, claim: Object | None) -> OwnBroker:
 
 
 def _require_resizable(release: Release, target: Target, claim: Object, size: str) -> None:
-    """Ask the API server, which knows the class also where a tenant may not read it. Its 403 reads like a missing right."""
+    """Raise ConfigError unless the claim can be resized to `size`.
+
+    The API server decides, because it knows the class even if a tenant may not read it. Its 403 response looks like a missing
+    permission.
+    """
     name, present = claim["metadata"]["name"], claim["spec"]["resources"]["requests"]["storage"]
     if quantity(size) == quantity(present):
         return
@@ -115,7 +119,7 @@ def _require_resizable(release: Release, target: Target, claim: Object, size: st
 
 
 def find_missing_class(target: Target, chosen: str | None) -> tuple[str, list[str]]:
-    """Return the storage class that a new claim would lack, in words or "", and those that exist. Raises ApiError."""
+    """Return a description of the storage class that a new claim would lack, or "", and the existing classes. Raises ApiError."""
     classes = target.list_all("storageclasses")
     if classes is None:  # a tenant may not list them
         return "", []
@@ -140,7 +144,10 @@ def _require_storage(release: Release, target: Target) -> None:
 
 
 def _list_unmoved(release: Release, target: Target) -> list[str]:
-    """Name what still needs the old server or the mover. A terminating pod counts: it may publish."""
+    """List the workloads that still need the plain NATS server or the event mover.
+
+    A terminating pod counts, because it may still publish.
+    """
     project = release.project.name
     found = []
     for kind in ("deployment", "pod"):
@@ -156,7 +163,7 @@ def _list_unmoved(release: Release, target: Target) -> list[str]:
 
 
 def wait_until_moved(release: Release, target: Target, seconds: float) -> None:
-    """Return when the old server and the mover can go. Raises KubernetesError, ApiError."""
+    """Wait until the plain NATS server and the event mover can be deleted. Raises KubernetesError or ApiError."""
     end = time.monotonic() + seconds
     while unmoved := _list_unmoved(release, target):
         if time.monotonic() > end:
@@ -184,7 +191,10 @@ def is_left_from_move(change: dict[str, Any], project: str, broker: OwnBroker | 
 
 
 def refuse_lost_events(release: Release, changes: Sequence[dict[str, Any]], *, is_allowed: bool) -> None:
-    """Stop a deploy that deletes the claim: scripts give `--yes` to every version, also to an old one. Raises UsageError."""
+    """Raise UsageError if a deploy would delete the broker's claim without consent.
+
+    `--yes` is not enough, because scripts pass it to every version, even an old one.
+    """
     lost = [loss["text"] for each in changes if each["kind"] == CLAIM for loss in each["losses"]]
     text = "\n  ".join(["The waiting and failed events are deleted:", *lost])
     if lost and not (is_allowed or ask_waiver(release.options, Waiver(ALLOW_DATA_LOSS, text, release.project.name))):
@@ -197,7 +207,7 @@ def refuse_lost_events(release: Release, changes: Sequence[dict[str, Any]], *, i
 
 
 def warn_without_fsync(release: Release, broker: OwnBroker | None, images: Mapping[str, Image]) -> None:
-    """Announce a JetStream that ignores `sync_interval`."""
+    """Warn if the NATS image ignores `sync_interval`, and so cannot flush each event to disk."""
     if broker and broker.stage != "plain" and _lacks_fsync(images["nats"]):
         release.options.user.warn(
             f"{name_jetstream(release.project.name)} gets NATS 2.9 or older, which cannot flush each event to disk,"
@@ -206,7 +216,10 @@ def warn_without_fsync(release: Release, broker: OwnBroker | None, images: Mappi
 
 
 def _lacks_fsync(image: Image) -> bool:
-    """Look for the setting's name in the program: an image does not say its version, and may not run on this machine."""
+    """Return whether the image's NATS binary lacks `sync_interval`.
+
+    The binary is searched for that name, because an image does not state its version and may not run on this machine.
+    """
     for layer in reversed(image.layers):
         with suppress(tarfile.TarError), tarfile.open(layer.path) as tar:
             for entry in tar:

@@ -1,4 +1,4 @@
-"""A Helm chart from the objects that `deploy` applies: a mark takes the place of each value, and becomes its expression."""
+"""Builds a Helm chart from the objects that `deploy` applies. Each value gets a placeholder, which becomes a Helm expression."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ class _Template:
         return self.mark(f"{expression} | quote")
 
     def write(self, objects: Sequence[Object]) -> str:
-        """Braces of the user's text stay text."""
+        """Render the objects as a Helm template. Braces in the user's text are escaped, so that they stay text."""
         text = yaml_text(*objects, width=_ONE_LINE).replace("{{", '{{ "{{" }}')
         return re.sub(
             r"sloth-chart-expression-(\d+)$", lambda found: f"{{{{ {self._expressions[int(found[1])]} }}}}", text, flags=re.M
@@ -109,7 +109,7 @@ class _Template:
 
 
 def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
-    """Path -> text."""
+    """Return the files of the Helm chart, as a map from path to text."""
     template, environment = _Template(), create_environment(release, home, release.gateway)
     names = {role: ref.removeprefix(registry) for role, ref in home.images.items()}
     if_unknown = _REQUIRED if release.settings.network_policy else "default .Release.Namespace"

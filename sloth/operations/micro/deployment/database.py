@@ -1,4 +1,4 @@
-"""A project's database, from the template `postgres`. Its claim is kept, and its password is in no set."""
+"""Deploys a project's database from the template `postgres`. The claim is kept, and the password is in no manifest set."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def create_database(release: Release, home: Home, *, is_exported: bool = False) 
 
 
 def fit_database(release: Release, target: Target, home: Home) -> list[Object]:
-    """Return the objects of the project's own database, so that a running server does not restart needlessly."""
+    """Return the objects of the project's own database, adjusted so that a running server does not restart needlessly."""
     objects = create_database(release, home)
     return objects and postgres.without_restarts(objects, target.find("statefulsets", home.database, home.namespace))
 
@@ -83,7 +83,7 @@ def create_password(target: Target, project: str, namespace: str, database: str)
 
 
 def start_database(release: Release, target: Target, home: Home, proposal: Proposal, seconds: float, *, waits: bool) -> None:
-    """Apply the database's part of a plan, wait for it, and create its extensions. Raises SlothError.
+    """Apply the database's part of a plan, wait for the server, and create the extensions. Raises SlothError.
 
     A server that does not start goes back. Without `waits`, only extensions are a reason to wait.
     """

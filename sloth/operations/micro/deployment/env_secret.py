@@ -1,4 +1,4 @@
-"""The work of `sloth micro secret`. kubectl's `--from-env-file` would keep quotes and comments in the values."""
+"""Implements `sloth micro secret`. kubectl's `--from-env-file` would keep quotes and comments in the values."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ def _write_values(
 
 
 def _restart(options: Options, target: Target, namespace: str, workloads: Mapping[str, Object], due: str) -> None:
-    """Start a rollout of each workload. The same `due` again starts none."""
+    """Start a rollout of each workload. Repeating the call with the same `due` timestamp starts no new rollout."""
     patch = {"spec": {"template": {"metadata": {"annotations": {_RESTARTED: due}}}}}
     for title, item in workloads.items():
         kind, name = title.split("/")

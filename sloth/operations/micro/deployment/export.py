@@ -1,4 +1,4 @@
-"""A deployment as text, for other tools. No cluster is asked, and no private key is printed."""
+"""Exports a deployment as manifests or a Helm chart for other tools. No cluster is contacted, and no private key is printed."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from sloth.operations.micro.images.delivery import LOADED, ToRegistry
 
 
 def render_manifests(release: Release) -> Outcome:
-    """What `deploy` applies. Raises SlothError."""
+    """Render the manifests that `deploy` would apply. Raises SlothError."""
     home, _ = _build(release, gateway=release.settings.gateway)
     objects = _create_services(release, home)
     if release.settings.gateway:
@@ -50,7 +50,7 @@ def render_manifests(release: Release) -> Outcome:
 
 
 def render_gateway_api(release: Release) -> Outcome:
-    """The services, with objects for Envoy Gateway in place of sloth's gateway. Raises SlothError."""
+    """Render the services, with objects for Envoy Gateway in place of sloth's gateway. Raises SlothError."""
     if release.settings.domain:
         summary = "`domain` is for sloth's gateway: Envoy Gateway takes `hosts` and `tls` of [tool.sloth.micro.gateway]"
         raise UsageError("micro/deploy-options", summary, hint="sloth micro deploy --render")
@@ -74,7 +74,10 @@ def render_gateway_api(release: Release) -> Outcome:
 
 
 def _create_services(release: Release, home: Home) -> list[Object]:
-    """With a migration, new pods wait for the Job of their version. A Job is immutable, so each version has its own."""
+    """Return the objects of the services, the database and the migration. New pods wait for the migration Job of their version.
+
+    A Job is immutable, so each version has its own Job.
+    """
     objects = create_services(release, home, create_environment(release, home, release.gateway))
     objects += create_database(release, home, is_exported=True)
     if not release.project.migrate:
@@ -96,7 +99,7 @@ def _create_services(release: Release, home: Home) -> list[Object]:
 
 
 def write_chart(release: Release, folder: Path) -> Outcome:
-    """Into a new folder, or over a chart of an earlier run. Raises SlothError."""
+    """Write a Helm chart into a new directory, or over a chart that sloth wrote earlier. Raises SlothError."""
     ours = (folder / "Chart.yaml").is_file() and (folder / "Chart.yaml").read_bytes().startswith(RENDERED.rstrip().encode())
     if not ours and folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         summary = f"{folder} exists, and is no chart that sloth wrote"
@@ -123,7 +126,10 @@ def _read_earlier(file: Path) -> str:
 
 
 def _build(release: Release, *, gateway: bool, earlier: str | None = None) -> tuple[Home, str]:
-    """The images are built because their names follow from their content."""
+    """Validate the export, and return its deployment context and its registry.
+
+    The images are built because their names derive from their content.
+    """
     registry = ToRegistry(release.registry, release.list_registries()).registry if release.registry else LOADED
     issuer, settings = _choose_issuer(release), release.settings
     if not (issuer or release.gateway.jwt) and any(route.needs_token for each in release.services for route in each.routes):

@@ -12,12 +12,15 @@ CHOICES = f'set `domain` in {TABLE} for HTTPS, expose = "ClusterIP" for no publi
 
 
 def find_chosen_type(release: Release) -> str:
-    """Return the type that follows from the project's settings, or ""."""
+    """Return the type of the gateway's Service that follows from the project's settings, or ""."""
     return release.settings.service_type or ("LoadBalancer" if release.gateway.tls else "")
 
 
 def choose_service_type(release: Release, target: Target) -> str:
-    """Keep a load balancer that already serves plain HTTP, because its address would be lost. Raises SlothError."""
+    """Choose the type of the gateway's Service.
+
+    A load balancer that already serves plain HTTP is kept, because its address would be lost. Raises SlothError.
+    """
     if not release.settings.service_type and target.is_local:
         return "NodePort"
     if chosen := find_chosen_type(release):

@@ -1,4 +1,4 @@
-"""The gateway of a cluster: its objects, and how others find it. The first project that is deployed brings it."""
+"""Builds the objects of a cluster's gateway, and finds the installed gateway. The first deployed project installs it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _GRACE_SECONDS = pod.DRAIN_SECONDS + 10
 
 @dataclass(frozen=True)
 class Installed:
-    """`settings` is None for a user who may not read them."""
+    """The gateway that is installed in a cluster. `settings` is None if the user may not read the settings."""
 
     project: str
     namespace: str
@@ -42,7 +42,10 @@ class Installed:
 
 
 def find_gateway(target: Target) -> Installed | None:
-    """By its ClusterRoleBinding: a tenant cannot create one, and so cannot make others trust its keys. Raises SlothError."""
+    """Find the installed gateway by its ClusterRoleBinding.
+
+    A tenant cannot create such a binding, and so cannot make others trust the tenant's keys. Raises SlothError.
+    """
     binding: Any = unless_forbidden(lambda: target.find("clusterrolebindings", NAME) or {})
     if binding is None:
         return Installed("", "", None)
@@ -71,7 +74,7 @@ def _decode(text: str) -> Any:
 def create_gateway(
     home: Home, settings: GatewaySettings, replicas: int, service_type: str, *, is_local: bool = False
 ) -> list[Object]:
-    """Other settings give new pods, so that they hold when `deploy` ends."""
+    """Return the gateway's objects. Changed settings replace the pods, so that the settings are in effect when `deploy` ends."""
     text = msgspec.json.encode(settings).decode()
     secrets = {pod.TLS_MOUNT: settings.tls.secret, pod.CLIENT_CA_MOUNT: settings.tls.client_ca_secret} if settings.tls else {}
     mounted = {path.rpartition("/")[2]: (path, secret) for path, secret in secrets.items() if secret}
@@ -129,7 +132,10 @@ def create_gateway(
 
 
 def _create_pod_list(home: Home) -> Object:
-    """Name the pods in DNS, also those that start or drain: apps believe `x-sloth-*` only from these addresses."""
+    """Return a headless Service that lists the gateway's pods in DNS, even while they start or drain.
+
+    Apps trust `x-sloth-*` headers only from these addresses.
+    """
     spec = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": home.select(NAME)}
     return home.create_object("v1", "Service", GATEWAY_PODS, spec=spec | {"ports": [{"name": "gateway", "port": pod.PORT}]})
 
@@ -139,14 +145,17 @@ def is_deleted(changes: Sequence[dict[str, Any]]) -> bool:
 
 
 def list_guests(target: Target, installed: Installed) -> list[str]:
-    """The services behind it that are not its owner's."""
+    """List the services behind the gateway that do not belong to the gateway's owner."""
     claiming = [each["metadata"] for each in target.list_all("services") or () if is_claiming(each, installed.namespace)]
     others = [each for each in claiming if not installed.belongs_to(each.get("labels", {}).get(PROJECT_LABEL), each["namespace"])]
     return [f"{each['namespace']}/{each['name']}" for each in others]
 
 
 def find_address(target: Target, installed: Installed) -> str:
-    """Its load balancer, else a port of this machine, else a node that answers; "" if there is none. Raises SlothError."""
+    """Return the gateway's URL: its load balancer, else a port of this machine, else a responding node, else "".
+
+    Raises SlothError.
+    """
     service = unless_forbidden(lambda: target.find("services", NAME, installed.namespace))
     if not service:
         return ""
@@ -161,7 +170,7 @@ def find_address(target: Target, installed: Installed) -> str:
 
 
 def _list_entrances(target: Target, service: Object) -> list[Object]:
-    """Return the nodes that answer on its NodePort."""
+    """Return the nodes that serve the NodePort of the gateway's Service."""
     if service["spec"].get("externalTrafficPolicy") != "Local":
         return target.nodes
     namespace = service["metadata"]["namespace"]

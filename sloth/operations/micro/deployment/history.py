@@ -26,7 +26,7 @@ _KINDS = ("Deployment", "Service", "NetworkPolicy", "PodDisruptionBudget", "Cron
 
 
 class History(msgspec.Struct, frozen=True):
-    """What ran before. It has no Secrets."""
+    """The objects of a project's earlier versions, without Secrets."""
 
     previous: list[Object] = []  # before the last deploy that finished
     stable: list[Object] = []  # before a deploy that has not finished
@@ -34,7 +34,7 @@ class History(msgspec.Struct, frozen=True):
 
 
 def select_version(objects: Iterable[Object]) -> list[Object]:
-    """Return the objects that make up a version. Gateway, domain, database, broker and keys outlast it."""
+    """Return the objects that belong to a version. The gateway, domain, database, broker and keys are not versioned."""
     found = [each for each in objects if each["kind"] in _KINDS]
     names = {each["metadata"]["name"] for each in found if each["kind"] == "Service" and follows_pods(each)}
     return [each for each in found if each["metadata"]["name"] in names or each["kind"] == "CronJob"]
@@ -80,7 +80,7 @@ def delete_history(target: Target, project: str, namespace: str) -> None:
 
 
 def list_kept_images(target: Target) -> set[str] | None:
-    """Return those that a rollback of any project would bring back; None if this user may not know. Raises ApiError."""
+    """Return the images that a rollback of any project would need, or None if the user may not list them. Raises ApiError."""
     found = unless_forbidden(lambda: list(target.client.list("configmaps", "*", labels=_LABEL)))
     if found is None:
         return None
@@ -97,7 +97,7 @@ def _is_history(item: Object) -> bool:
 
 
 def _decode(item: Object) -> History:
-    """Unpack a history. A damaged one counts as empty, so that it stops no deploy."""
+    """Decode the history in a ConfigMap. A damaged history counts as empty, so that it blocks no deploy."""
 
     def select(objects: list[Object]) -> list[Object]:
         # Whoever may edit the ConfigMap must not lead this user's rights to other kinds or namespaces.

@@ -1,4 +1,4 @@
-"""A project's domain: the Ingress of the template `app` in front of the gateway, and what it needs from the cluster."""
+"""Serves a project's domain with the Ingress of the template `app` in front of the gateway, and checks its prerequisites."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _HELM_NAMESPACE = "meta.helm.sh/release-namespace"
 
 
 def create_ingress(release: Release, home: Home) -> list[Object]:
-    """Return the objects of the domain. They are in the gateway's namespace, because an Ingress leads to no other."""
+    """Return the objects for the project's domain.
+
+    They are in the gateway's namespace, because an Ingress cannot route to another namespace.
+    """
     settings = release.settings
     if not settings.domains:
         return []
@@ -77,7 +80,7 @@ def fit_ingress(release: Release, target: Target, installed: Installed | None) -
 
 
 def refuse_taken_domains(target: Target, objects: Sequence[Object]) -> None:
-    """Raise KubernetesError if another Ingress serves the domain, as far as this user may list them."""
+    """Raise KubernetesError if another Ingress that the user may list already serves the domain."""
     for ingress in (each for each in objects if each["kind"] == "Ingress"):
         unless_forbidden(partial(domain.refuse_taken_domains, ingress, target.client))
 
@@ -93,7 +96,11 @@ def await_certificates(release: Release, target: Target, objects: Sequence[Objec
 
 
 def _check_guest(release: Release, gateway: Installed) -> None:
-    """Require a domain exactly where the gateway is behind an Ingress, and one that its owner has given to the namespace."""
+    """Check the domain of a project that uses another project's gateway.
+
+    A domain is required if and only if the gateway is behind an Ingress, and the gateway's owner must have assigned that domain
+    to the namespace.
+    """
     domains, namespace, settings = release.settings.domains, release.namespace, gateway.settings
     if not (settings and settings.only_hosts and settings.trusted_proxies):
         if domains:
@@ -114,7 +121,7 @@ def _check_guest(release: Release, gateway: Installed) -> None:
 
 
 def _check_owner(release: Release, target: Target, gateway: Installed) -> None:
-    """Keep the gateway's first domain from publishing other projects, and from cutting them off."""
+    """Raise ConfigError if the gateway's first domain would publish other projects, or cut them off."""
     if gateway.settings and gateway.settings.only_hosts:
         return
     guests = list_guests(target, gateway)
@@ -135,7 +142,7 @@ def _choose_issuer(settings: DeploySettings, cert_manager: Mapping[str, Any]) ->
 
 
 def _read_cert_manager(target: Target, issuers: Mapping[str, Object]) -> dict[str, Any]:
-    """Return the values of the addon that decide the issuer, as its objects show them: a project may have no spec."""
+    """Infer the cert-manager values that determine the issuer from the cluster's objects, since a project may have no spec."""
     values: dict[str, Any] = {"dnsToken": ACME_DNS in issuers}
     server = (issuers.get(ACME) or issuers.get(ACME_DNS) or {}).get("spec", {}).get("acme", {}).get("server")
     if server and server != addon(CERT_MANAGER).defaults()["server"]:
@@ -147,7 +154,7 @@ def _read_cert_manager(target: Target, issuers: Mapping[str, Object]) -> dict[st
 
 
 def _suggest_issuer(settings: DeploySettings, issuer: str, values: Mapping[str, Any], *, exists: bool) -> str:
-    """Return the command after which this issuer signs the domains, or "" if it does."""
+    """Return the command that enables `issuer` to sign the project's domains, or "" if the issuer already can."""
     add = f"sloth addons add {CERT_MANAGER} --set"
     if issuer == PRIVATE:
         parents = values.get("privateDomains") or domain.PRIVATE_DOMAINS

@@ -1,4 +1,4 @@
-"""A project's scheduled jobs, and the pod that they have in common with its migration."""
+"""Builds the CronJobs of a project, and the pod spec that they share with the project's migration."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from sloth.operations.micro.deployment.workload import Home
 
 
 def create_cron_jobs(release: Release, home: Home, environment: Mapping[str, str], account: str) -> list[Object]:
-    """Return CronJobs with what all services share, so that they can call those and publish events."""
+    """Return the project's CronJobs.
+
+    They get the settings that all services share, so that they can call the services and publish events.
+    """
     own = release.settings.merge(Workload(env={**environment, **release.settings.env}))
     found = []
     for name, job in release.settings.enabled_jobs.items():

@@ -1,4 +1,4 @@
-"""Random keys in Secrets; who may read one can make tokens.
+"""Manages random token-signing keys in Secrets. Anyone who may read such a key can create tokens.
 
 A gateway without an issuer gets one, which no pod sees. A project that issues tokens gets one in each of its namespaces.
 """
@@ -30,7 +30,7 @@ _SECRET, KEY_FIELD = f"{NAME}-key", "key.json"
 
 
 def trust_own_key(target: Target, home: Home, settings: GatewaySettings) -> tuple[GatewaySettings, list[Object]]:
-    """Settings that trust the cluster's key, and its Secret. Raises ApiError."""
+    """Return gateway settings that trust the cluster's key, and the Secret that holds the key. Raises ApiError."""
     key, secret = _keep_key(target, home, _SECRET)
     return replace(settings, jwt=Jwt(issuer=ISSUER, audience=ISSUER, jwks=public_jwks(key.reveal()))), [secret]
 
@@ -64,7 +64,7 @@ def _keep_key(target: Target, home: Home, name: str) -> tuple[Secret, Object]:
 
 
 def create_cluster_token(options: Options, where: Where, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
-    """A token that the cluster's gateway and services accept. Raises SlothError."""
+    """Create a token that the cluster's gateway and services accept. Raises SlothError."""
     with open_target(options, where) as target:
         key, issuer, audience = _find_login_key(target, where) or (_require_key(target), ISSUER, ISSUER)
     token = sign_token(key.reveal(), issuer=issuer, audience=audience, subject=subject, roles=roles, seconds=seconds)

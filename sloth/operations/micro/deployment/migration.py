@@ -29,12 +29,15 @@ _CONTAINER = "migration"
 
 
 def name_job(project: str) -> str:
-    """Leave room for a checksum in a name of 63 characters."""
+    """Return the name of the migration Job, short enough to leave room for a checksum within 63 characters."""
     return f"{project[:40].rstrip('-')}-migration"
 
 
 def create_job(release: Release, home: Home) -> Object:
-    """Give it the image, variables and Secrets that all services share. It is never retried by itself."""
+    """Return the migration Job, with the image, variables and Secrets that all services share.
+
+    The Job is never retried automatically.
+    """
     name = name_job(home.project)
     own = release.settings.merge(release.settings.migration)
     pod = create_command_pod(home, _CONTAINER, ["python3", *release.project.migrate], own, automountServiceAccountToken=False)
@@ -47,7 +50,10 @@ def compute_checksum(*parts: object) -> str:
 
 
 class Migration:
-    """The Job in one namespace. `job` is the wanted one: None for a project without a migration, or one that leaves."""
+    """Manages the migration Job in one namespace.
+
+    `job` is the desired Job, or None if the project has no migration or is being removed.
+    """
 
     def __init__(self, target: Target, project: str, namespace: str, job: Object | None) -> None:
         self._target = target
@@ -57,14 +63,14 @@ class Migration:
         self._job = job and {**job, "metadata": {**job["metadata"], "annotations": {_CHECKSUM: self._identify(job)}}}
 
     def list_changes(self) -> list[dict[str, Any]]:
-        """Return its line of the plan. A repeat of the same Job is no change. Raises KubernetesError, ApiError."""
+        """Return the Job's entry in the plan. Repeating the same Job is not a change. Raises KubernetesError or ApiError."""
         live = self._find()
         if self._is_done(live) or not (live or self._job):
             return []
         return [{"action": "create" if self._job else "delete", "kind": "Job", "name": self._name, "fields": [], "losses": []}]
 
     def apply(self, seconds: float, say: Callable[[str], None]) -> None:
-        """Return when this version is migrated. One that has begun is awaited, never stopped. Raises SlothError."""
+        """Run the migration of this version and wait for it. A running migration is awaited, never stopped. Raises SlothError."""
         migrator = Migrator(self._target.client, seconds, say, self._explain)
         if live := self._find():
             ended = migrator.await_earlier(live)
@@ -75,7 +81,7 @@ class Migration:
             migrator.run(self._job)
 
     def _identify(self, job: Object) -> str:
-        """Count the versions of its Secrets too: a changed one may name another database."""
+        """Return a checksum of the Job and its Secrets' versions, because a changed Secret may name another database."""
         names = [each["secretRef"]["name"] for each in job["spec"]["template"]["spec"]["containers"][0]["envFrom"]]
         secrets = [self._target.find("secrets", name, self._namespace) for name in names]
         return compute_checksum(job["spec"], [each and each["metadata"]["resourceVersion"] for each in secrets])

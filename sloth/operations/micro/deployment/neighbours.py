@@ -1,4 +1,4 @@
-"""Checks a release against what other deployments have put there: their gateway, broker, database and secrets."""
+"""Checks a release against the gateway, broker, database and secrets of other deployments on the cluster."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ def select_shared_gateway(release: Release, installed: Installed | None) -> Inst
 
 
 def warn_of_omissions(release: Release, shared: Installed | None) -> None:
-    """Name what the gateway will not pass on. `shared` is that of another project."""
+    """Warn about what the gateway will not forward to the services.
+
+    `shared` is the gateway of another project, if one is used.
+    """
     warn, settings = release.options.user.warn, shared.settings if shared else release.gateway
     routes = [route for each in release.services for route in each.routes]
     for text in explain_omissions(release.services, settings):
@@ -46,7 +49,7 @@ def warn_of_omissions(release: Release, shared: Installed | None) -> None:
 
 
 def warn_of_unknown_gateway(release: Release) -> None:
-    """Name the apps that rely on the gateway's headers, and may not find its pods."""
+    """Warn about each app that relies on the gateway's headers, and may be unable to find the gateway's pods."""
     for app in release.services:
         reads_headers = app.is_guest and any(route.owns or route.rules.reads_token for route in app.routes)
         relies = reads_headers or checks_forwarder(release, app)
@@ -59,7 +62,10 @@ def warn_of_unknown_gateway(release: Release) -> None:
 
 
 def refuse_inherited_broker(release: Release, target: Target) -> None:
-    """Keep a new copy of the project from taking the events of another: each goes to one replica. Raises SlothError."""
+    """Prevent a new deployment of the project from sharing a broker with another, since each event goes to only one replica.
+
+    Raises SlothError.
+    """
     name, namespace, broker = release.project.name, release.namespace, release.settings.broker
     if not _is_shared_address(broker) or "broker" in release.settings.namespaces.get(namespace, {}):
         return
@@ -115,12 +121,12 @@ def _list_inherited(release: Release) -> Iterator[tuple[str, str, str]]:
 
 
 def _is_shared_address(address: str) -> bool:
-    """Tell whether all namespaces reach the same server by it. A name without a dot is another one in each."""
+    """Return whether an address leads to the same server from all namespaces. A name without a dot differs per namespace."""
     return "." in address or "[" in address
 
 
 def _find_earlier_users(release: Release, target: Target, variable: str, value: str) -> set[str]:
-    """Return the namespaces in which the project has this variable; none if this copy has it already."""
+    """Return the namespaces in which the project has this variable's value, or none if the release's namespace has it."""
     users = _find_users(release, target, variable, value)
     return set() if release.namespace in users else users
 

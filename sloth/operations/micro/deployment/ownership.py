@@ -1,4 +1,4 @@
-"""What other controllers own in a project's objects, and a deploy therefore leaves alone."""
+"""Keeps a deploy from changing the fields that other controllers own in a project's objects."""
 
 from __future__ import annotations
 

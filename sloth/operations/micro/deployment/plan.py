@@ -1,4 +1,4 @@
-"""A project's objects as one set of the apply engine: compared with the cluster, never at the cost of others' objects."""
+"""Compares a project's objects, as one manifest set, with the cluster. Objects of other owners are never replaced."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ def set_name(project: str) -> str:
 
 
 def compare(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> Proposal:
-    """What would change, with what has left the project. Raises KubernetesError, ApiError."""
+    """Return the planned changes, including the deletion of objects that the project no longer has.
+
+    Raises KubernetesError or ApiError.
+    """
     pairs = list(zip(objects, read_live(target, objects), strict=True))
     _refuse_taken(target, project, namespace, [live for _, live in pairs if live])
     wanted = [_keep_earlier_routes(target, leave_replicas(target, each, live), live) for each, live in pairs]
@@ -85,13 +88,13 @@ def _keep_earlier_routes(target: Target, item: Object, live: Object | None) -> O
 
 
 def changes_gateway_settings(plan: Proposal) -> bool:
-    """Tell whether a running gateway gets other settings."""
+    """Return whether the plan changes the settings of a running gateway."""
     configs = [each for each in plan.changes if (each.entry.kind, each.entry.name) == ("ConfigMap", GATEWAY)]
     return any(each.live and each.object and each.live.get("data") != each.object["data"] for each in configs)
 
 
 def list_changes(plan: Proposal) -> list[dict[str, Any]]:
-    """Without what stays, and without values: those of variables may be secret."""
+    """List the plan's changes. Unchanged objects are omitted, and so are all values, because variables may hold secrets."""
     return [
         {
             "action": each.action,

@@ -1,4 +1,7 @@
-"""Who may connect to a project's pods. A connection bypasses the gateway's rules, and reaches internal routes."""
+"""Builds the NetworkPolicies of a project's pods.
+
+A direct connection bypasses the gateway's rules, and reaches internal routes.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,16 @@ TRUST_GATEWAY = "SLOTH_AUTH_TRUST_GATEWAY"
 
 
 def create_policy(home: Home, name: str, port: int, others: Sequence[Object] = ()) -> Object:
-    """Admit the project's own pods and these others."""
+    """Return a NetworkPolicy that allows the project's own pods and the peers in `others` to reach `port`."""
     own = {"podSelector": {"matchLabels": {PROJECT_LABEL: home.project}}}
     return _admit(home, name, {port: [own, *others]})
 
 
 def create_gateway_policy(home: Home, ingress_namespace: str) -> Object:
-    """Admit only the ingress controller, because the gateway believes its X-Forwarded-For."""
+    """Return the gateway's NetworkPolicy.
+
+    Only the ingress controller may call, because the gateway trusts its X-Forwarded-For.
+    """
     return _admit(home, GATEWAY, {pod.PORT: [select_namespace(ingress_namespace)], pod.STATUS_PORT: [select_prometheus()]})
 
 
@@ -33,7 +39,7 @@ def _admit(home: Home, name: str, peers: Mapping[int, list[Object]]) -> Object:
 
 
 def list_callers(home: Home, namespaces: Sequence[str]) -> list[Object]:
-    """Return the gateway, Prometheus of the addon `monitoring`, and all pods of these namespaces."""
+    """Return the NetworkPolicy peers for the gateway, the Prometheus of the addon `monitoring`, and all pods in `namespaces`."""
     return [
         select_namespace(home.gateway_namespace, home.gateway_labels),
         select_prometheus(),
@@ -42,20 +48,26 @@ def list_callers(home: Home, namespaces: Sequence[str]) -> list[Object]:
 
 
 def admits_only_gateway(release: Release) -> bool:
-    """Tell whether the policies keep every other ingress from the apps that own a prefix."""
+    """Return whether the NetworkPolicies block every ingress but the gateway from the apps that own a prefix."""
     owners = [each.name for each in release.services if any(route.owns for route in each.routes)]
     return release.settings.network_policy and not any(release.settings.for_service(name).allow_from for name in owners)
 
 
 def checks_forwarder(release: Release, service: Described) -> bool:
-    """Tell whether a service takes a forwarded certificate only from the gateway's pods. `allow_from` may admit another proxy."""
+    """Return whether a service accepts forwarded certificates only from the gateway's pods.
+
+    `allow_from` may allow another proxy.
+    """
     workload = release.settings.for_service(service.name)
     admits_others = bool(workload.allow_from) and TRUST_GATEWAY not in workload.env
     return (admits_others or service.is_guest) and any(route.rules.auth == "mtls" for route in service.routes)
 
 
 def mark_owner(release: Release, home: Home, name: str) -> dict[str, str]:
-    """Return the variable with which an app serves its prefixes. Only sloth's gateway closes their path to callers."""
+    """Return the environment variable that lets an app serve the prefixes it owns.
+
+    Only sloth's gateway closes the path of those prefixes to callers.
+    """
     if home.gateway_mark or (home.gateway_mark is None and admits_only_gateway(release)):
         return {OWNS_VARIABLE: home.gateway_mark or "1"}
     if OWNS_VARIABLE not in release.settings.for_service(name).env:
@@ -67,7 +79,7 @@ def mark_owner(release: Release, home: Home, name: str) -> dict[str, str]:
 
 
 def refuse_unprotected_trust(release: Release, why: str) -> None:
-    """Refuse routes that believe the gateway's header about a certificate, when any pod can send it. Raises ConfigError."""
+    """Raise ConfigError for routes that trust the gateway's client certificate header, when any pod can send that header."""
     exposed = [
         f"{route.method} {route.path} ({route.source})"
         for service in release.services

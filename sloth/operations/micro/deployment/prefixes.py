@@ -15,7 +15,10 @@ _ADVICE = "give the namespace a host name, or check the app's links and set acce
 
 
 def check_prefixed_apps(release: Release, target: Target | None) -> None:
-    """Refuse an app that is new below the prefix. Warn of one that runs there, as an export's may. Raises SlothError."""
+    """Refuse an ASGI app that is new below the prefix. Only warn if the app already runs there, which an export must assume.
+
+    Raises SlothError.
+    """
     if not release.prefix or release.settings.accept_stripped_prefix:
         return
     hint = f"{_ADVICE} in [tool.sloth.micro.deploy]"

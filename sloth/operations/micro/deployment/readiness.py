@@ -23,20 +23,23 @@ _GONE_SECONDS, _ANSWER_SECONDS = 60, 30
 def wait_ready(
     client: Client, project: str, namespace: str, names: Sequence[str], *, seconds: float, say: Callable[[str], None]
 ) -> None:
-    """Until these workloads have only new, ready pods. A crash ends it at once. Raises KubernetesError, ApiError."""
+    """Wait until the workloads have only new, ready pods. A crash ends the wait at once. Raises KubernetesError or ApiError."""
     if problems := rollout.await_rollouts(client, namespace, f"{PROJECT_LABEL}={project}", names, seconds=seconds, say=say):
         raise _explain(client, namespace, problems, seconds)
 
 
 def wait_gone(client: Client, project: str, namespace: str) -> None:
-    """Until the project has no pods, or for a minute. Raises ApiError."""
+    """Wait until the project has no pods, for at most a minute. Raises ApiError."""
     end = time.monotonic() + stretched(_GONE_SECONDS)
     while time.monotonic() < end and client.list("pods", namespace, labels=f"{PROJECT_LABEL}={project}"):
         time.sleep(1)
 
 
 def wait_for_answer(address: str) -> bool:
-    """Whether the gateway answers there. A new forwarder or load balancer accepts connections before it passes them on."""
+    """Wait for the gateway to respond at `address`, and return whether it did.
+
+    A new forwarder or load balancer accepts connections before it forwards them.
+    """
     parts, end = urlsplit(address), time.monotonic() + stretched(_ANSWER_SECONDS)
     place = (parts.hostname, parts.port or (443 if parts.scheme == "https" else 80))
     while time.monotonic() < end:
@@ -73,6 +76,6 @@ def _explain(client: Client, namespace: str, problems: Sequence[rollout.Problem]
 
 
 def read_log(client: Client, namespace: str, pod: str, container: str) -> list[str]:
-    """Return its last lines, with the records of a service as text."""
+    """Return the last lines of a container's log, with a service's structured records formatted as text."""
     lines = rollout.read_log(client, namespace, pod, container)
     return [text for line in lines for text in format_log(line).splitlines()][-rollout.LOG_LINES :]

@@ -25,7 +25,7 @@ _EXPLAIN = "sloth explain micro/routes-refused"
 
 
 def review_planned(target: Target, project: str, namespace: str, gateway: Installed, objects: Sequence[Object]) -> Table:
-    """Return what the gateway will make of the cluster's Services once the project has these objects. Raises ApiError."""
+    """Return the route table that the gateway will derive once the project has these objects. Raises ApiError."""
     live = target.list_all("services") or []
     created = {_key(each): each["metadata"]["creationTimestamp"] for each in live}
     planned = [
@@ -46,7 +46,7 @@ def can_serve(release: Release, target: Target, gateway: Installed | None, objec
 
 
 def check_planned(release: Release, target: Target, gateway: Installed, objects: Sequence[Object]) -> None:
-    """Judge the cluster's Services as they will be afterwards. Raises ConfigError, ApiError."""
+    """Check that the gateway will accept the project's routes after the deploy. Raises ConfigError or ApiError."""
     table = review_planned(target, release.project.name, release.namespace, gateway, objects)
     lacks_place = gateway.namespace != release.namespace and not release.prefix and not _list_accepted(release, table)
     mounted = f"add --prefix /{release.namespace}, or let the gateway's owner give the namespace a host name"
@@ -54,7 +54,10 @@ def check_planned(release: Release, target: Target, gateway: Installed, objects:
 
 
 def check_guest_limits(release: Release, target: Target, own: Installed | None) -> None:
-    """Refuse to take callers' addresses away from the limits of other projects. Raises ConfigError, ApiError."""
+    """Raise ConfigError if the gateway would stop seeing callers' addresses, which other projects' rate limits need.
+
+    Also raises ApiError.
+    """
     if not (release.settings.gateway and own and own.settings and own.settings.sees_addresses) or release.gateway.sees_addresses:
         return
     table = review_cluster(
@@ -72,14 +75,14 @@ def check_guest_limits(release: Release, target: Target, own: Installed | None) 
 
 
 def check_alone(release: Release, settings: GatewaySettings, objects: Sequence[Object]) -> Table:
-    """Judge the project behind a gateway of its own. Raises ConfigError."""
+    """Check the project's routes as if the project had a gateway to itself, and return the route table. Raises ConfigError."""
     table = review_services([each for each in objects if each["kind"] == "Service"], settings, release.namespace, {})
     require_accepted(release, table, _EXPLAIN)
     return table
 
 
 def list_refused(table: Table, services: set[str]) -> list[Refusal]:
-    """Return the refusals of these services. A method that the gateway's owner blocks is no mistake."""
+    """Return the refused routes of `services`. A method that the gateway's owner blocks does not count as an error."""
     return [each for each in table.refused if each.route.service in services and each.route not in table.blocked]
 
 
@@ -91,7 +94,10 @@ def require_accepted(release: Release, table: Table, hint: str) -> None:
 
 
 def list_reported(release: Release, target: Target) -> dict[str, str]:
-    """Return the gateway's Events about refused routes, by uid. A user who may not read its settings learns only this."""
+    """Return the gateway's Events about refused routes, by uid.
+
+    They are the only source for a user who may not read the gateway's settings.
+    """
     events = unless_forbidden(lambda: list(target.client.list("events", release.namespace, fields="reason=RouteRefused")))
     names = {each.name for each in release.services}
     own = [each for each in events or () if each["involvedObject"].get("name") in names]
@@ -99,7 +105,7 @@ def list_reported(release: Release, target: Target) -> dict[str, str]:
 
 
 def check_reported(release: Release, target: Target, before: dict[str, str], changes: Sequence[dict[str, Any]]) -> None:
-    """Raise ConfigError if the gateway has refused a route since then."""
+    """Raise ConfigError if the gateway has reported a refused route that is not in `before`."""
     # A route that moves to another service of the project is refused there until the old pods have given it up.
     former = [each["name"] for each in changes if each["kind"] == "Service" and each["action"] != "create"]
     moved = tuple(f"an older claim of {release.namespace}/{name}" for name in former)

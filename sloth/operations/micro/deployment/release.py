@@ -45,7 +45,7 @@ class Request:
 
 @dataclass(frozen=True, kw_only=True)
 class Release:
-    """`options` and `request` are those of the command."""
+    """A validated project that is ready to be deployed. `options` and `request` come from the command line."""
 
     options: Options
     request: Request
@@ -69,22 +69,22 @@ class Release:
 
     @property
     def has_nats(self) -> bool:
-        """Whether it runs a broker of its own."""
+        """Whether the project runs its own NATS broker."""
         return self.settings.broker == "nats" or (not self.settings.broker and any(each.events for each in self.services))
 
     def complete_command(self, command: str) -> str:
-        """Aim a suggested command at the cluster and namespace of this one."""
+        """Add the flags that select the current cluster and namespace to a suggested command."""
         return complete_command(command, self.options, self.request.where)
 
     def list_registries(self, own: Options | None = None) -> Registries:
-        """A cluster of sloth's lends its mirrors and logins."""
+        """Return the registry settings. If `own` names a cluster of sloth, that cluster's mirrors and logins are used."""
         if own is None:
             return Registries(note=self.options.user.notify)
         given = known_spec(own).spec.kubernetes
         return Registries(mirrors=given.registries, logins=given.logins, note=self.options.user.notify)
 
     def build(self, architecture: str, *, gateway: bool, own: Options | None = None) -> dict[str, Image]:
-        """Its images by role. Raises SlothError."""
+        """Build the project's images, and return them by role. Raises SlothError."""
         bases = Bases(
             store=Store(cache_dir()),
             architecture=self.request.architecture or architecture,
@@ -114,7 +114,7 @@ class Release:
 
 
 def choose_namespace(project: Project, where: Where) -> str:
-    """Raises SlothError."""
+    """Return the namespace from the command line, else from the settings, else the project's name. Raises SlothError."""
     namespace = where.namespace or read_deploy_settings(project).namespace or project.name
     if not re.match(LABEL_PATTERN, namespace):
         summary = f"{namespace!r} is not a namespace: it has up to 63 small letters, digits and dashes"
@@ -140,7 +140,7 @@ def _read_gateway(project: Project, namespace: str) -> GatewaySettings:
 
 
 def read_release(options: Options, request: Request) -> Release:
-    """The project of this folder. Raises SlothError."""
+    """Load and validate the project in the current directory, and return its release. Raises SlothError."""
     project = load_project(Path())
     namespace = choose_namespace(project, request.where)
     if reason := check_prefix(request.prefix or ""):

@@ -1,4 +1,4 @@
-"""The work of `sloth micro rollback`. It imports none of the project's code, which may be what is broken."""
+"""Implements `sloth micro rollback`. None of the project's code is imported, because that code may be what is broken."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def roll_back(options: Options, where: Where, *, dry_run: bool, yes: bool, wait:
 
 
 def _compare(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> Proposal:
-    """Plan the way to these objects. Of the project's others, only newer services are deleted."""
+    """Plan the changes that restore `objects`. Of the project's other objects, only newer services are deleted."""
     wanted = [leave_injected(each, live) for each, live in zip(objects, plan.read_live(target, objects), strict=True)]
     proposal = plan.compare(target, project, namespace, wanted)
     running = select_version(each.live for each in proposal.changes if each.live)
@@ -76,7 +76,10 @@ def _list_refused(target: Target, project: str, namespace: str, objects: Sequenc
 
 
 def _list_replaced(earlier: Sequence[Object], running: Sequence[Object]) -> list[str]:
-    """Name what the earlier pods rely on and the running ones have left: a broker may be deleted, and a key revoked."""
+    """List the dependencies of the earlier pods that the running pods no longer use.
+
+    A broker may be deleted, and a key revoked.
+    """
     replaced = [word for name, word in _LASTING.items() if _read_values(earlier, name) - _read_values(running, name)]
     if _read_databases(earlier) - _read_databases(running):
         replaced.append("database")

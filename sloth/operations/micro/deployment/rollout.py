@@ -24,7 +24,7 @@ _GATEWAY_KINDS = ("ConfigMap", "Deployment", "Service", "NetworkPolicy")  # whic
 
 
 class Rollout:
-    """One run of a plan. `wait`: seconds for the pods of each stage; with 0, all is applied at once."""
+    """Applies one plan. `wait` is the seconds to wait for the pods of each stage; with 0, everything is applied at once."""
 
     def __init__(
         self, target: Target, project: str, namespace: str, proposal: Proposal, *, wait: float, say: Callable[[str], None]
@@ -39,7 +39,10 @@ class Rollout:
         self._run = ""
 
     def run(self, *, gateway_last: bool = False, is_final: bool = False, is_rollback: bool = False) -> None:
-        """Make all changes. `is_final`: the old version cannot run again, as in a move of the broker. Raises SlothError."""
+        """Apply all changes. `is_final` means that the old version cannot run again, as after a broker move.
+
+        Raises SlothError.
+        """
         history = self._begin(is_final=is_final, is_rollback=is_rollback)
         remaining = list(self._proposal.changes)
         if self._wait:
@@ -58,7 +61,7 @@ class Rollout:
             write_history(self._target, self._project, self._namespace, history)
 
     def _begin(self, *, is_final: bool, is_rollback: bool) -> History:
-        """Store what a rollback needs if this run is killed. Return the history for when it has finished."""
+        """Save the history that a rollback needs if this run is killed. Return the history to save when the run has finished."""
         history = read_history(self._target, self._project, self._namespace)
         if not (self._changed or history.stable):
             return history
@@ -86,7 +89,7 @@ class Rollout:
         self._members |= {each.key: each for each in self._target.client.manifests.apply(replace(self._proposal, plan=part))}
 
     def _refresh(self, change: Change) -> Change:
-        """Follow an autoscaler that has acted since the plan."""
+        """Update a Deployment's change with the replica count that an autoscaler has set since the plan was computed."""
         if change.action != "change" or change.entry.kind != "Deployment" or not change.object:
             return change
         live = self._target.find("deployments", change.entry.name, self._namespace)
@@ -100,7 +103,10 @@ class Rollout:
             wait_ready(self._target.client, self._project, self._namespace, names, seconds=stretched(self._wait), say=self._say)
 
     def _recover(self, error: BaseException) -> None:
-        """Put the old version back, if it served. Services whose new pods got ready would otherwise stay ahead of the others."""
+        """Restore the old version, if it had available pods.
+
+        Otherwise services whose new pods became ready would stay ahead of the others.
+        """
         if not any(each.get("status", {}).get("availableReplicas") for each in self._old):
             return
         try:
@@ -131,7 +137,7 @@ class Rollout:
 
 
 def _is_stuck(item: Object) -> bool:
-    """Tell whether a Deployment's template has yet to replace the old pods, or to give a ready one."""
+    """Return whether a Deployment has not yet replaced all old pods, or has no available pod."""
     status = item.get("status", {})
     pods = status.get("replicas", 0)
     return bool(pods and (pods > status.get("updatedReplicas", 0) or not status.get("availableReplicas")))

@@ -1,4 +1,4 @@
-"""The gateway's verdict on the Services of a cluster, reached by the same function as in its pilot."""
+"""Determines which routes of a cluster's Services the gateway accepts, with the same function as the gateway's pilot."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from sloth.operations.micro.route_list import RouteList
 
 
 def show_deployed_routes(options: Options, where: Where) -> Outcome:
-    """Raises SlothError."""
+    """List the routes that the cluster's gateway accepts and refuses. Raises SlothError."""
     with open_target(options, where) as target:
         installed = find_gateway(target)
         if not installed or not installed.settings:
@@ -36,7 +36,7 @@ def show_deployed_routes(options: Options, where: Where) -> Outcome:
 
 
 def list_deployed(target: Target, installed: Installed, namespace: str) -> RouteList:
-    """Of one namespace, or of all. Claims of all namespaces count in any case. Raises ApiError."""
+    """Return the routes of one namespace, or of all. Route claims from all namespaces count in either case. Raises ApiError."""
     pods = (
         None if installed.is_outdated else unless_forbidden(lambda: list(target.client.list("pods", "*", labels=PROJECT_LABEL)))
     )
@@ -44,7 +44,7 @@ def list_deployed(target: Target, installed: Installed, namespace: str) -> Route
 
 
 def review_cluster(target: Target, installed: Installed, found: Iterable[Object], pods: Sequence[Object] = ()) -> Table:
-    """Return what the gateway makes of these Services."""
+    """Return the route table that the gateway derives from these Services."""
     services = [each for each in found if is_claiming(each, installed.namespace)]
     guests = [each for each in services if ROUTES_ANNOTATION not in each["metadata"]["annotations"] and document_path(each)]
     documents = {f"{each['metadata']['namespace']}/{each['metadata']['name']}": _fetch_document(target, each) for each in guests}
@@ -65,7 +65,10 @@ def _list_versions(service: Object, pods: Sequence[Object]) -> dict[str, Declara
 
 
 def _fetch_document(target: Target, service: Object) -> dict[str, Any] | str:
-    """Through the API server's proxy. Whoever wrote the path must not lead this user's rights elsewhere."""
+    """Fetch a Service's OpenAPI document through the API server's proxy.
+
+    Only plain paths are followed, so that the path's author cannot misuse this user's permissions.
+    """
     about, path = service["metadata"], document_path(service)
     if not re.fullmatch(r"(/[\w~-][\w.~-]*|/\.\w[\w.~-]*)*/?(\?[\w=&.-]*)?", path):
         return "this command follows only plain paths"

@@ -1,4 +1,4 @@
-"""The objects of a project's services, and of their broker."""
+"""Builds the Kubernetes objects of a project's services and of their broker."""
 
 from __future__ import annotations
 
@@ -34,7 +34,10 @@ _GRACE_SECONDS = 35  # those, and 25 for requests to finish
 
 
 def create_environment(release: Release, home: Home, gateway: GatewaySettings) -> dict[str, str]:
-    """Services trust their own issuer, else the gateway's, and send their traces where it does."""
+    """Return the variables that all services get.
+
+    Services trust their own issuer, else the gateway's, and send traces to the gateway's endpoint.
+    """
     found = {"SLOTH_REGISTRY": "kubernetes:"}
     broker = write_url(home.project, home.broker) if home.broker else release.settings.broker
     if broker not in ("", "none"):
@@ -55,7 +58,7 @@ def create_environment(release: Release, home: Home, gateway: GatewaySettings) -
 
 
 def create_services(release: Release, home: Home, environment: Mapping[str, str]) -> list[Object]:
-    """All but the gateway, the domain and the database."""
+    """Return all objects of the project, except the objects of the gateway, the domain and the database."""
     if not release.settings.network_policy:
         refuse_unprotected_trust(release, "deploy.network_policy is false")
     account = f"{home.project}-services"

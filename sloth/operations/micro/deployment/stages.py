@@ -1,4 +1,4 @@
-"""The order of a deploy's changes: what new pods need comes before them, and what old pods need goes after them."""
+"""Orders a deploy's changes into stages. Objects that new pods need come first, and objects that old pods need change last."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _LAST = ("CronJob", "Middleware", "Ingress")
 
 
 def order_changes(changes: Sequence[Change], *, gateway_last: bool) -> list[list[Change]]:
-    """Return all but the deletions, in stages. Each begins when the pods of the one before are ready."""
+    """Return all changes except deletions, in stages. Each stage begins when the pods of the previous stage are ready."""
     applied = [each for each in changes if each.object is not None and each.entry.kind not in _LAST]
     last = [each for each in changes if each.object is not None and each.entry.kind in _LAST]
     gateway = [each for each in applied if each.entry.name in (GATEWAY, GATEWAY_PODS)]
@@ -40,7 +40,10 @@ def order_changes(changes: Sequence[Change], *, gateway_last: bool) -> list[list
 
 
 def _can_wait(live: Object, wanted: Object) -> bool:
-    """Tell whether the Service's old routes skip no guard of the new pods. An older gateway applies them to all pods."""
+    """Return whether the Service's old routes bypass no guard of the new pods.
+
+    An older gateway applies those routes to all pods.
+    """
     if not follows_pods(live):
         return False
     old, index = read_claimant(live, {}).routes, PathIndex[Route]()

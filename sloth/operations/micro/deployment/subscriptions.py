@@ -71,7 +71,10 @@ def _check_handlers(
 
 
 def warn_of_left_broker(release: Release, target: Target, objects: Sequence[Object]) -> None:
-    """Announce the events that stay at the user's own JetStream. It is no refusal: the new address may be the same server."""
+    """Warn about events that stay at the user's previous JetStream.
+
+    This only warns, since the new address may be the same server.
+    """
     project, namespace = release.project.name, release.namespace
     before = _find_stores(target.client.list("deployments", namespace, labels=f"{PROJECT_LABEL}={project}"))
     after = _find_stores(each for each in objects if each["kind"] == "Deployment")
@@ -87,7 +90,10 @@ def warn_of_left_broker(release: Release, target: Target, objects: Sequence[Obje
 
 
 def warn_of_exported_changes(release: Release, earlier: str) -> None:
-    """Announce what an export can know without a cluster. `earlier` is the text that it replaces, or ""."""
+    """Warn about broker and handler changes that an export can detect without a cluster.
+
+    `earlier` is the replaced text, or "".
+    """
     own = write_url(release.project.name, OwnBroker(stage="jetstream"))  # its claim stays
     handlers = {each for text in _read_exported(earlier, HANDLERS_VARIABLE) for each in parse_handlers(text)}
     wanted = {each for service in release.services for each in service.handlers}
@@ -133,7 +139,7 @@ def _find_stores(deployments: Iterable[Object]) -> set[str]:
 
 
 def _read_store(deployment: Object) -> tuple[str, str]:
-    """Return the broker of a Deployment, or "" if that is known to keep nothing, and its list of handlers."""
+    """Return a Deployment's broker, or "" if the broker is known not to store events, and the Deployment's list of handlers."""
     containers = deployment["spec"]["template"]["spec"]["containers"]
     container = next((each for each in containers if each.get("name") == "service"), containers[0])  # beside injected ones
     variables = {variable["name"]: variable.get("value", "") for variable in container.get("env", ())}
@@ -148,7 +154,7 @@ def _name_store(url: str, *, may_be_secret: bool) -> str:
 
 
 def _list_deployed(target: Target, project: str, namespace: str) -> dict[str, str]:
-    """Return the groups of the deployed handlers by subscription, unless their broker is known to keep nothing."""
+    """Return the group of each deployed handler by subscription, except where the broker is known not to store events."""
     found: dict[str, str] = {}
     for each in target.client.list("deployments", namespace, labels=f"{PROJECT_LABEL}={project}"):
         store, handlers = _read_store(each)

@@ -1,4 +1,4 @@
-"""The cluster of a command, chosen as `sloth kube` chooses it, and what sloth can do for clusters of its own."""
+"""Selects the cluster of a command as `sloth kube` does, and offers extra operations on clusters that sloth created."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _CLUSTER_COMMANDS = ("sloth kube ", "sloth micro deploy", "sloth micro secret ",
 
 
 def unless_forbidden(read: Callable[[], T]) -> T | None:
-    """None if this user lacks the right. Raises ApiError."""
+    """Return the result of `read`, or None if the user lacks the permission. Raises ApiError."""
     try:
         return read()
     except ApiError as error:
@@ -65,7 +65,7 @@ class Where:
 
 @dataclass(frozen=True)
 class Target:
-    """`own` has the options for sloth's operations, if sloth created the cluster."""
+    """The cluster on which a command acts. If sloth created the cluster, `own` has the options for sloth's operations."""
 
     client: Client
     name: str
@@ -73,19 +73,19 @@ class Target:
     complete_hint: Callable[[str], str] = str
 
     def list_all(self, kind: str) -> list[Object] | None:
-        """Of the whole cluster; None if this user may not list them. Raises ApiError."""
+        """List the objects of a kind in the whole cluster, or return None if the user may not list them. Raises ApiError."""
         return unless_forbidden(lambda: list(self.client.list(kind, "*")))
 
     def find(self, kind: str, name: str, namespace: str = "") -> Object | None:
         return self.client.look_up([(self.client.resource(kind), namespace, name)])[0]
 
     def has_namespace(self, name: str) -> bool:
-        """A tenant may not read namespaces, but has one. Raises ApiError."""
+        """Return whether the namespace exists. True for a tenant, who may not read namespaces but has one. Raises ApiError."""
         return unless_forbidden(lambda: self.find("namespaces", name) is not None) is not False
 
     @cached_property
     def is_local(self) -> bool:
-        """Whether its nodes are containers or virtual machines on this machine, where no load balancer is to be had."""
+        """Whether the nodes are containers or virtual machines on this machine, where no load balancer is available."""
         if not self.own:
             return bool(find_tool(self.nodes))
         with self._open_machines(self.own) as (_, machines):
@@ -104,13 +104,16 @@ class Target:
 
     @property
     def architecture(self) -> str:
-        """That of most nodes that take any pod."""
+        """The most common CPU architecture among the nodes without taints."""
         usable = [node for node in self.nodes if not node.get("spec", {}).get("taints")] or self.nodes
         found = Counter(node["metadata"].get("labels", {}).get("kubernetes.io/arch") for node in usable)
         return next((name for name, _ in found.most_common() if name in ARCHITECTURES), AMD64)
 
     def open_port(self, node_port: int | None) -> str:
-        """`host:port` of this machine that leads to a NodePort; "" unless the nodes are here. None closes it."""
+        """Forward a port of this machine to a NodePort, and return `host:port`, or "" unless the nodes are local.
+
+        A `node_port` of None closes the port.
+        """
         if not self.own:
             return ""
         with self._open_machines(self.own, lock=True) as (context, machines):
@@ -120,7 +123,10 @@ class Target:
             return machines.open_port(node_port, {node.name: node.mesh_address for node in cluster.nodes})
 
     def find_node_port(self, node_port: int, nodes: list[Object]) -> str:
-        """`host:port` of a node that answers from here, or "". From here, a remote cluster's private address is another host."""
+        """Return `host:port` of a node that responds from this machine, or "".
+
+        A remote cluster's private addresses are skipped, because here they belong to other hosts.
+        """
         kinds = ("ExternalIP", "InternalIP") if find_tool(self.nodes) else ("ExternalIP",)
         addresses = [each for node in nodes[:2] for each in node.get("status", {}).get("addresses", ())]
         for host in [each["address"] for kind in kinds for each in addresses if each["type"] == kind]:
@@ -131,7 +137,7 @@ class Target:
 
 @contextmanager
 def open_target(options: Options, where: Where) -> Iterator[Target]:
-    """Raises SlothError."""
+    """Connect to the selected cluster, and yield it as a `Target`. Raises SlothError."""
     fleet = Fleet(options)
     selection = _select_cluster(options, where)
     with _suggest_cluster(fleet, where), fleet.open_client(selection) as client:
@@ -150,7 +156,7 @@ def open_target(options: Options, where: Where) -> Iterator[Target]:
 
 
 def complete_command(command: str, options: Options, where: Where) -> str:
-    """Add the options that chose cluster and namespace to a command for a warning or a note. No cluster is asked."""
+    """Add the options that selected the cluster and namespace to a command in a warning or note. No cluster is contacted."""
     cluster = options.cluster
     with suppress(SlothError):  # an export needs no valid spec
         if Fleet(options).is_managed(_select_cluster(options, where)):
@@ -165,7 +171,10 @@ def _select_cluster(options: Options, where: Where) -> Selection:
 
 @contextmanager
 def _suggest_cluster(fleet: Fleet, where: Where) -> Iterator[None]:
-    """A new project has neither a spec nor a kubeconfig, so there is nothing to merge."""
+    """Replace the hint of a missing-kubeconfig error.
+
+    A new project has neither a spec nor a kubeconfig, so there is nothing to merge.
+    """
     try:
         yield
     except SlothError as error:
@@ -176,7 +185,7 @@ def _suggest_cluster(fleet: Fleet, where: Where) -> Iterator[None]:
 
 
 def _is_own(fleet: Fleet, context: str, authority: bytes) -> bool:
-    """Whether a context is one of `sloth kubeconfig --merge`."""
+    """Return whether a kubeconfig context was written by `sloth kubeconfig --merge`."""
     with suppress(SlothError):
         return context in fleet.managed and fleet.resolve(Selection(cluster=context)).ca == authority
     return False

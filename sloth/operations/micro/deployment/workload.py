@@ -23,7 +23,7 @@ RBAC = "rbac.authorization.k8s.io"
 
 @dataclass(frozen=True, kw_only=True)
 class OwnBroker:
-    """Which NATS servers a project runs. `moving` has both, and the mover between them."""
+    """Describes the NATS servers that a project runs. The stage `moving` has both servers, and the event mover between them."""
 
     stage: Literal["plain", "moving", "jetstream"]
     size: str = DEFAULT_SIZE
@@ -35,7 +35,7 @@ class OwnBroker:
 
 @dataclass(frozen=True, kw_only=True)
 class Home:
-    """Where objects go, and where their images come from: `images` by role."""
+    """Builds a project's objects for one namespace. `images` maps each role to its image reference."""
 
     project: str
     namespace: str
@@ -114,7 +114,7 @@ class Home:
         ]
 
     def create_service(self, name: str, ports: Mapping[str, int], kind: str = "ClusterIP") -> Object:
-        """`ports` are named like those of the containers."""
+        """Return a Service. The keys of `ports` are the names of the containers' ports."""
         listed = [{"name": port, "port": number, "targetPort": port} for port, number in ports.items()]
         return self.create_object("v1", "Service", name, spec={"type": kind, "selector": self.select(name), "ports": listed})
 
@@ -132,7 +132,10 @@ class Home:
 
 
 def create_probes(port: str | int, live: str, ready: str) -> Object:
-    """Five minutes to start, and a minute of silence before a restart: a busy node is no reason for one."""
+    """Return a container's probes.
+
+    They allow five minutes to start and a minute without a response, so that a busy node causes no restart.
+    """
 
     def probe(path: str, every: int, failures: int) -> Object:
         return {
@@ -146,5 +149,5 @@ def create_probes(port: str | int, live: str, ready: str) -> Object:
 
 
 def list_variables(values: Mapping[str, str]) -> list[Object]:
-    """Kubernetes expands `$(NAME)` in values, and reads `$$` as `$`."""
+    """Return the `env` of a container. `$` is doubled, because Kubernetes expands `$(NAME)` in values and reads `$$` as `$`."""
     return [{"name": name, "value": value.replace("$", "$$")} for name, value in values.items()]

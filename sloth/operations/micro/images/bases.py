@@ -1,4 +1,4 @@
-"""What images start from: the official ones of Python, Envoy and NATS, or the same programs from Debian's packages."""
+"""Provides the base images: the official images of Python, Envoy and NATS, or the same programs from Debian's packages."""
 
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ _DOCKER_LAYER = "application/vnd.docker.image.rootfs.diff.tar.gzip"
 
 @dataclass(kw_only=True)
 class Bases:
-    """`chosen` are the user's own images, by the names of OFFICIAL. `refresh` looks for newer versions."""
+    """Pulls or builds the base images. `chosen` has the user's own images, by the keys of OFFICIAL.
+
+    `refresh` checks for newer versions.
+    """
 
     store: Store
     architecture: str
@@ -91,7 +94,10 @@ class Bases:
 
     @cached_property
     def _takes_official(self) -> bool:
-        """As for the artifacts of nodes: what is pinned, else what is here already, else the registry if it answers."""
+        """Whether to use the official images.
+
+        As for node artifacts, a pin decides, else the cache, else whether the registry responds.
+        """
         if self.origin != "auto":
             return self.origin == "official"
         if any(pin.name not in self.chosen for pin in read_lock(self.lock).entries):
@@ -102,7 +108,7 @@ class Bases:
         return any(can_connect(f"{each.root}/", each.http) for each in endpoints)
 
     def _pull(self, name: str) -> Image:
-        """Pinned at first use, in the project's lock."""
+        """Pull a base image. The image is pinned in the project's lock at first use."""
         ref = full_name(self.chosen.get(name, OFFICIAL[name].format(python=self.python_version)))
         need = Need(name=name, version=re.sub(r"[^\w.-]", "_", ref), kind="image", ref=ref)
         variant, lock = Variant(need=need, origin="upstream", arch=self.architecture), read_lock(self.lock)
@@ -174,7 +180,7 @@ class Bases:
 
 
 def _configure(target: Path, packages: Path, version: str) -> None:
-    """What the packages' scripts would have written: the bundle of certificate authorities, and bytecode."""
+    """Write a layer with the files that the packages' install scripts would create: the CA bundle and the bytecode."""
     root, library = target.with_name("root"), f"usr/lib/python{version}"
     with tarfile.open(packages) as tar:
         wanted = [each for each in tar if each.isfile() and each.name.startswith((f"{library}/", "usr/share/ca-certificates/"))]
@@ -185,7 +191,10 @@ def _configure(target: Path, packages: Path, version: str) -> None:
 
 
 def python_of(image: Image) -> str:
-    """`3.12`, from the variable that the official images have. Raises MachinesError."""
+    """Return an image's Python version, such as `3.12`, from `PYTHON_VERSION`, which the official images set.
+
+    Raises MachinesError.
+    """
     for line in image.settings.get("Env") or ():
         if found := re.match(r"PYTHON_VERSION=(3\.\d+)", line):
             return found[1]

@@ -1,4 +1,4 @@
-"""The images of one deployment. Each builds on the one before: base, library, the project's dependencies, its code."""
+"""Builds the images of one deployment. Each layer builds on the previous: base, sloth's library, dependencies, project code."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _APP = "app"
 
 @dataclass(frozen=True, kw_only=True)
 class Wanted:
-    """Which images are needed beside that of the services, and which database files belong in that."""
+    """The images that are needed besides the services' image, and the database files that belong in the services' image."""
 
     gateway: bool
     nats: bool
@@ -29,7 +29,7 @@ class Wanted:
 
 
 def build_images(project: Project, bases: Bases, wanted: Wanted, warn: Callable[[str], None]) -> dict[str, Image]:
-    """By role: `services`, `pilot`, `envoy`, `nats`. Raises SlothError."""
+    """Build the images, and return them by role: `services`, `pilot`, `envoy` and `nats`. Raises SlothError."""
     code, store = select_code(project.folder, warn, wanted.databases), bases.store
     python = find_project_python(project, find_lock(project.folder))
     bases = replace(bases, python_version=python.version)
@@ -57,7 +57,7 @@ def build_images(project: Project, bases: Bases, wanted: Wanted, warn: Callable[
 
 
 def _require_python(project: Project, wanted: ProjectPython, bases: Bases) -> None:
-    """Refuse a base with another Python than the project's."""
+    """Raise MachinesError if the base image's Python version does not match the project's."""
     found = python_of(bases.python)
     if is_allowed(project, found) and (found == wanted.version or not wanted.named_by):
         return

@@ -1,4 +1,4 @@
-"""The files of a project that belong in its image: not what Git ignores, and never credentials or local databases."""
+"""Selects the project files for the image. Files that Git ignores, credentials and local databases are excluded."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _IN_DATABASE_FOLDERS = ("PG_VERSION", "ibdata1", "WiredTiger")  # of PostgreSQL,
 
 
 def select_code(folder: Path, warn: Callable[[str], None], databases: Sequence[str] = ()) -> dict[str, Path]:
-    """Relative path -> file. Links count as what they lead to, if that is among these files too.
+    """Return the files for the image, by relative path. A symlink counts as its target, if the target is also selected.
 
     `databases` are the paths of those that the project wants in its image. Raises UsageError.
     """
@@ -83,7 +83,10 @@ def _matches(path: Path, patterns: Sequence[str]) -> bool:
 
 
 def _is_rendered(path: Path) -> bool:
-    """Manifests and charts name the image, so they must not change it. While the shell redirects into a file, that is empty."""
+    """Return whether a path is an exported manifest or chart. Exports name the image, so they must not change it.
+
+    An empty YAML file counts, because the shell may be redirecting into it.
+    """
     file = path / "Chart.yaml" if path.is_dir() else path
     if file.suffix not in (".yaml", ".yml") or not file.is_file():
         return False
@@ -109,7 +112,10 @@ def _refuse_large(files: dict[str, Path]) -> None:
 
 @contextmanager
 def _open_git(folder: Path) -> Iterator[Callable[[Sequence[Path]], set[Path]]]:
-    """Git itself says what it ignores. A project outside of a repository, or ignored by it, gets an empty one."""
+    """Yield a function that asks Git which paths it ignores.
+
+    A project outside a repository, or ignored by its repository, gets an empty repository.
+    """
     if not shutil.which("git"):
         if next(folder.rglob(".gitignore"), None):
             raise UsageError("micro/no-git", "the project has a .gitignore, and git is not installed", hint="install git")

@@ -34,18 +34,18 @@ MICRO_DEPLOY = Command("micro-deploy", RECOVERING)
 
 
 class Delivery(Protocol):
-    """One way to the nodes."""
+    """A method of delivering images to the nodes."""
 
     @property
     def registry(self) -> str:
-        """What comes before an image's name."""
+        """The registry prefix of the images' names."""
 
     def deliver(self, images: Sequence[Image]) -> int:
-        """Return the bytes that were sent to one receiver; 0 if all was there. Raises SlothError."""
+        """Deliver the images. Return the bytes sent to one receiver, or 0 if nothing was missing. Raises SlothError."""
 
 
 class ToRegistry:
-    """`address` is `HOST[/PATH]`; `http://` before it allows a registry without TLS."""
+    """Pushes images to a registry. `address` is `HOST[/PATH]`; the prefix `http://` allows a registry without TLS."""
 
     def __init__(self, address: str, registries: Registries) -> None:
         found = REGISTRY.fullmatch(address)
@@ -67,13 +67,16 @@ class ToRegistry:
 
 @dataclass(frozen=True)
 class ToNodes:
-    """Each image of a lineage is loaded with its own layers only, so changed code costs its size. New nodes get them all."""
+    """Loads images onto the nodes over SSH.
+
+    Each image is sent without its parent's layers, so a code change costs only its own size. New nodes get all the images.
+    """
 
     options: Options
     registry: str = LOADED
 
     def deliver(self, images: Sequence[Image]) -> int:
-        """Raises SlothError."""
+        """Load the missing images onto the nodes, and return the bytes sent to one node. Raises SlothError."""
         wanted = {each.reference(LOADED): each for image in images for each in image.lineage}
         found: dict[str, list[str]] = {}
         with (
@@ -105,7 +108,7 @@ class ToNodes:
             return sum(archives[name].path.stat().st_size for name in missing)
 
     def remove_unused(self, names: Collection[str], used: Collection[str]) -> list[str]:
-        """Delete the images of these names that neither are used nor have layers of a used one. Raises SlothError."""
+        """Delete the images with these `names` that are unused and provide no layers of a used image. Raises SlothError."""
         kept = KeptImages(data_root(self.options), self.options.cluster)
         tags = [each.rpartition(":")[2] for each in used if each.startswith(f"{LOADED}/")]
         ours = [image.name for image in kept.read() if image.name.rpartition(":")[0] in {f"{LOADED}/{name}" for name in names}]
@@ -121,7 +124,10 @@ class ToNodes:
 
 @dataclass(frozen=True)
 class ByTool:
-    """`command` gets the path of an archive. `present` are the images that all nodes report."""
+    """Loads images with kind or minikube. `command` gets the path of an archive.
+
+    `present` has the images that all nodes report.
+    """
 
     command: tuple[str, ...]
     present: frozenset[str]
@@ -150,7 +156,7 @@ class ByTool:
 
 
 def find_tool(nodes: Sequence[Object]) -> ByTool | None:
-    """The tool that made these nodes, if it loads images.
+    """Return a delivery through kind or minikube if that tool created the nodes, else None.
 
     kind's nodes have the provider ID `kind://ENGINE/CLUSTER/NODE` (kubernetes-sigs/kind, pkg/cluster/internal/kubeadm/config.go),
     minikube's the label `minikube.k8s.io/name` with the profile (kubernetes/minikube, pkg/minikube/bootstrapper/kubeadm).

@@ -1,4 +1,4 @@
-"""Python libraries as layers: wheels for the nodes' platform and Python, whatever this machine is."""
+"""Builds image layers of Python libraries, from wheels for the nodes' platform and Python rather than this machine's."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _GLIBC = 34  # 2.34 or newer is in every base
 
 @dataclass(frozen=True)
 class Platform:
-    """Where an image runs: `arm64`, `3.12`. `interpreter` is that Python on this machine, for builds and bytecode."""
+    """The architecture and Python version of an image, such as `arm64` and `3.12`.
+
+    `interpreter` is that Python on this machine, for builds and bytecode.
+    """
 
     architecture: str
     python: str
@@ -35,19 +38,19 @@ class Platform:
 
     @property
     def key(self) -> tuple[str, str, bool]:
-        """What a cached layer depends on. The last is whether it has bytecode."""
+        """The cache key of a layer for this platform. The last item is whether the layer has bytecode."""
         return self.architecture, self.python, bool(self.interpreter) or self.python == OWN_PYTHON
 
     @property
     def options(self) -> list[str]:
-        """The same for uv."""
+        """The uv options that select this platform."""
         system = f"{_MACHINES[self.architecture]}-manylinux_2_{_GLIBC}"
         program = self.interpreter or sys.executable
         return ["--python", program, "--python-version", f"{self.python}.99", "--python-platform", system]
 
 
 def pinned_layer(store: Store, platform: Platform) -> Stored:
-    """What the library needs. Raises MachinesError."""
+    """Return the layer with the pinned libraries that sloth.micro needs. Raises MachinesError."""
 
     def write(target: Path) -> None:
         install_pins(read_pins().values(), target.with_name("site"), *platform.options)
@@ -57,7 +60,7 @@ def pinned_layer(store: Store, platform: Platform) -> Stored:
 
 
 def library_layer(store: Store, platform: Platform) -> Stored:
-    """The files of sloth-micro and sloth-kube, from this installation."""
+    """Return the layer with the files of sloth-micro and sloth-kube from this installation."""
     paths = [path for name in _LIBRARY for path in (PACKAGE / name, *(PACKAGE / name).rglob("*"))]
     files = {str(p.relative_to(PACKAGE)): p.read_bytes() for p in paths if p.is_file() and "__pycache__" not in p.parts}
 
@@ -72,7 +75,7 @@ def library_layer(store: Store, platform: Platform) -> Stored:
 
 
 def dependencies_layer(store: Store, platform: Platform, project: Project, *, refresh: bool) -> Stored | None:
-    """The project's own libraries, if it has any, each from its own source. Raises SlothError."""
+    """Return the layer with the project's libraries, each from its own source, or None if there are none. Raises SlothError."""
     lock = find_lock(project.folder)
     check_declarations(project, lock)
     if not project.dependencies and "dependencies" not in project.dynamic:
@@ -100,7 +103,7 @@ def dependencies_layer(store: Store, platform: Platform, project: Project, *, re
 
 
 def _resolve_once(store: Store, uv: Uv, project: Project, file: Path, platform: Platform, *, refresh: bool) -> None:
-    """Keep the versions of a project without a lock until `--update`."""
+    """Resolve the libraries of a project without a lock, and reuse those versions until `--update`."""
     key = cache_key("resolution", resolve.list_inputs(uv, project), platform.architecture, platform.python)
     known = None if refresh else store.recall(key)
     earlier = resolve.read_packages(known.path) if known else []
@@ -124,7 +127,7 @@ def _install(uv: Uv, file: Path, packages: Sequence[resolve.Package], site: Path
 
 
 def _check_site(project: Project, packages: Sequence[resolve.Package], site: Path) -> None:
-    """Refuse what was compiled against this machine's libraries, or would hide sloth.micro."""
+    """Raise ConfigError for a package that was compiled against this machine's libraries, or that would hide sloth.micro."""
     own = {each["name"] for each in packages if resolve.has_own_source(each)}
     problems = []
     for about in sorted(site.glob("*.dist-info")):
@@ -147,7 +150,10 @@ def _is_portable(about: Path, *, has_own_source: bool) -> bool:
 
 
 def _write_site(target: Path, place: str, platform: Platform) -> None:
-    """Without what names this machine or the installer: scripts, and the records that list them."""
+    """Write the installed packages as a layer.
+
+    Scripts and install records are omitted, because they name this machine or the installer.
+    """
     site = target.with_name("site")
     shutil.rmtree(site / "bin", ignore_errors=True)
     for name in (

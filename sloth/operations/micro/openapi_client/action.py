@@ -1,4 +1,4 @@
-"""The work of `sloth micro generate client`."""
+"""Implements `sloth micro generate client`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _HINT = "sloth micro generate client billing --from http://127.0.0.1:8000/openap
 
 
 def add_client(folder: Path, text: str, source: str, file: Path | None) -> Outcome:
-    """Without `source`, `text` names a service of the project. Raises SlothError."""
+    """Generate a typed client from an OpenAPI document. Without `source`, `text` names a service of the project.
+
+    Raises SlothError.
+    """
     name, identifier = convert_name(text, _HINT)
     document = _read_document(folder, source) if source else _describe_service(folder, name)
     module = _write(name, document, forward_token=not source)
@@ -82,7 +85,7 @@ def _write(name: str, document: Any, *, forward_token: bool) -> Module:
 
 
 def _find_package(folder: Path) -> Path:
-    """Beside the project's first service; outside a project, here."""
+    """Return the directory of the project's first service, or `folder` outside a project."""
     try:
         project = load_project(folder)
     except UsageError:

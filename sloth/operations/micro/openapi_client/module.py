@@ -1,4 +1,4 @@
-"""The source of a client module: a Service class with one method for each operation."""
+"""Generates the source of a client module: a Service class with one method for each OpenAPI operation."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def _not_here() -> micro.Fault:
 
 
 class Module(NamedTuple):
-    """`skipped` says what the client lacks, and why."""
+    """A generated client module. `skipped` lists the operations and parameters that the client lacks, with the reasons."""
 
     source: str
     class_name: str
@@ -47,7 +47,10 @@ class _Parameter(NamedTuple):
 
 
 def write_module(name: str, document: Object, *, forward_token: bool) -> Module:
-    """`name` is the service's. Raises ValueError, and TypeError, LookupError or AttributeError for a malformed document."""
+    """Generate the client module for the service `name`.
+
+    Raises ValueError, and TypeError, LookupError or AttributeError for a malformed document.
+    """
     taken: set[str] = set()
     class_name = claim_class(name, taken)
     writer = _Writer(Schemas(document, taken))
@@ -76,7 +79,7 @@ def _write_imports(body: str) -> str:
 
 
 class _Unsupported(Exception):
-    """Why an operation gets no method."""
+    """Raised with the reason why no client method can be generated for an operation."""
 
 
 class _Writer:
@@ -213,7 +216,7 @@ class _Writer:
             yield _Parameter(name, annotation, required)
 
     def _read_simple(self, about: Object, *, lists: bool) -> Union:
-        """The type of a parameter; nothing if it cannot be written as text."""
+        """Return the type of a parameter, or an empty union if its value cannot be sent as text."""
         union = {kind: text for kind, text in self.schemas.read(about.get("schema"), "parameter").items() if kind != "null"}
         if "array" in union:
             text = "list[str]" if union["array"] == "list[Any]" else union["array"]

@@ -1,4 +1,4 @@
-"""The only two ways in which a document's text reaches the module: as an ASCII identifier, or as a literal."""
+"""Converts an OpenAPI document's text to ASCII identifiers and literals, the only forms in which it enters generated code."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ def _split_words(text: str) -> list[str]:
 
 
 def claim_member(text: str, taken: set[str]) -> str:
-    """A new name in snake case."""
+    """Return a unique snake_case name for `text`, and add the name to `taken`."""
     return _claim("_".join(_split_words(text)).lower(), "value", taken)
 
 
 def claim_class(text: str, taken: set[str]) -> str:
-    """A new name in camel case."""
+    """Return a unique CamelCase name for `text`, and add the name to `taken`."""
     return _claim("".join(word[0].upper() + word[1:] for word in _split_words(text)), "Model", taken)
 
 
@@ -37,13 +37,13 @@ def _claim(name: str, fallback: str, taken: set[str]) -> str:
 
 
 def write_literal(value: str | float) -> str:
-    """With double quotes where that is possible, as formatters write it."""
+    """Return the value as a Python literal, with double quotes where possible, as formatters write it."""
     text = repr(value)
     return f'"{text[1:-1]}"' if isinstance(value, str) and '"' not in value else text
 
 
 def write_docstring(text: object, indent: str) -> list[str]:
-    """The first paragraph as one line, or nothing."""
+    """Return a one-line docstring from the first paragraph of `text`, or an empty list if there is no text."""
     line = " ".join(text.strip().partition("\n\n")[0].split())[:500] if isinstance(text, str) else ""
     literal = write_literal(line)
     return [indent + (f'""{literal}""' if literal.startswith('"') else literal)] if line else []

@@ -1,4 +1,4 @@
-"""JSON Schemas of OpenAPI 3.0 and 3.1 as Python types that msgspec can decode."""
+"""Converts the JSON Schemas of OpenAPI 3.0 and 3.1 to Python types that msgspec can decode."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ _DEEPEST, _LONGEST = 20, 20_000  # levels and characters of one annotation; beyo
 
 
 def write_union(union: Union) -> str:
-    """The annotation, with None last."""
+    """Return a union as a type annotation, with None last."""
     return "Any" if "any" in union else " | ".join(sorted(union.values(), key=lambda text: text == "None"))
 
 
 def merge_unions(unions: Iterable[Union]) -> Union:
-    """Two types of one kind become that kind's general type."""
+    """Merge several unions into one. Two different types of the same JSON kind become the general type of that kind."""
     merged: Union = {}
     for union in unions:
         for kind, text in union.items():
@@ -42,7 +42,7 @@ def merge_unions(unions: Iterable[Union]) -> Union:
 
 
 class Schemas:
-    """`read` gives types; `write_classes` then has the Structs that they name."""
+    """Converts schemas to types. `read` returns a type, and `write_classes` then yields the Structs that the types name."""
 
     def __init__(self, document: Object, taken: set[str]) -> None:
         self._document, self._taken = document, taken
@@ -50,7 +50,7 @@ class Schemas:
         self._waiting: deque[tuple[str, Object]] = deque()
 
     def resolve(self, item: Any) -> Any:
-        """Follow `$ref`. Raises ValueError for one that leads to another file, nowhere, or in a circle."""
+        """Follow `$ref`. Raises ValueError if a reference leads to another file, is not found, or is circular."""
         for _ in range(_DEEPEST):
             if not (isinstance(item, dict) and isinstance(pointer := item.get("$ref"), str)):
                 return item
@@ -65,7 +65,7 @@ class Schemas:
         raise ValueError("$ref leads in a circle")
 
     def read(self, schema: Any, name: str, depth: int = 0) -> Union:
-        """The type of a schema. `name` is for its Struct, unless it has a name of its own. Raises ValueError."""
+        """Return the type of a schema. `name` names its Struct, unless the schema has its own name. Raises ValueError."""
         if isinstance(schema, dict) and isinstance(schema.get("$ref"), str):
             name, schema = unquote(schema["$ref"]).rpartition("/")[2], self.resolve(schema)
         if not isinstance(schema, dict) or depth > _DEEPEST:
@@ -105,7 +105,7 @@ class Schemas:
         return {kind: self._waiting[-1][0]}
 
     def _list_parts(self, schema: Object) -> list[Object]:
-        """The schemas of its `allOf` at any depth, then itself."""
+        """Return the schemas in the `allOf` of a schema at any depth, followed by the schema itself."""
         parts, seen = [schema], {id(schema)}
         for part in parts:
             for base in reversed([self.resolve(each) for each in part.get("allOf", ())]):
@@ -151,7 +151,7 @@ def _read_values(values: list[Any]) -> Union:
 
 
 def _write_default(value: Any, union: Union, schema: Any) -> str:
-    """The document's default where it is a plain value of the field's type, else None."""
+    """Return the document's default as source code if it is a plain value of the field's type, else "None"."""
     kind = _KINDS[type(value)]
     if value == [] and kind in union:
         return "[]"

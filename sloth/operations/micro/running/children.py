@@ -1,4 +1,4 @@
-"""Processes that end with this one, even when it is killed."""
+"""Runs child processes that end with this process, even when this process is killed."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _LONGEST_LINE = 2**16
 
 
 class Child:
-    """A running program whose output goes to `say`. `tail` has the last of it."""
+    """A running program whose output goes to `say`. `tail` holds the last lines of that output."""
 
     def __init__(self, process: asyncio.subprocess.Process, say: Callable[[str], None]) -> None:
         self.tail: deque[str] = deque(maxlen=20)
@@ -32,7 +32,7 @@ class Child:
     async def start(
         cls, command: Sequence[str | Path], say: Callable[[str], None], folder: Path, env: Mapping[str, str] | None = None
     ) -> Child:
-        """In a session of its own, so that Ctrl-C reaches only us."""
+        """Start a command in its own session, so that Ctrl-C reaches only this process."""
         spawn = asyncio.create_subprocess_exec(
             *("/bin/sh", "-c", _TETHER, "sloth", *command),
             stdin=subprocess.PIPE,
@@ -52,12 +52,12 @@ class Child:
             raise
 
     def terminate(self) -> None:
-        """Have the shell send SIGTERM."""
+        """Make the supervising shell send SIGTERM to the program."""
         if self._process.stdin:
             self._process.stdin.close()
 
     async def stop(self, seconds: float) -> None:
-        """Terminate, and kill after so many seconds."""
+        """Terminate the program, and kill it if it has not ended after `seconds`."""
         self.terminate()
         await asyncio.wait([self.ended], timeout=seconds)
         if self._process.returncode is None:
@@ -80,7 +80,7 @@ class Child:
 
 
 def format_log(line: str) -> str:
-    """A line of Envoy's access log or of a service's log, for people. Other lines stay as they are."""
+    """Format a JSON line of Envoy's access log or of a service's log as readable text. Other lines are unchanged."""
     try:
         fields = json.loads(line)
         if "flags" in fields:

@@ -1,4 +1,4 @@
-"""A new version of the services starts beside the old one, and gets the requests only once it is ready."""
+"""Runs a project locally with reloading. New services start beside the old ones, and get requests only once they are ready."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ class _Run:
         self._shown = ""
 
     async def serve(self, envoy: Path, *, reload: bool) -> None:
-        """Until a signal comes. Raises SlothError."""
+        """Serve the project until a signal arrives. Raises SlothError."""
         stop = asyncio.Event()
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
@@ -83,7 +83,7 @@ class _Run:
                 await self._stop(gateway, stop)
 
     async def _stop(self, gateway: Child, signalled: asyncio.Event) -> None:
-        """Stop the gateway last, because it carries the answers in flight. A second signal ends the wait for them."""
+        """Stop all children, the gateway last because it carries the responses in flight. A second signal ends the wait."""
         signalled.clear()
         others = [each for each in self._children if each is not gateway]
         for child in others:
@@ -100,7 +100,7 @@ class _Run:
         await asyncio.gather(gateway.stop(_STOP_SECONDS), *(each.stop(1) for each in others))
 
     async def _migrate(self, project: Project) -> None:
-        """Run it at the start only: a reload would apply a migration that is half written."""
+        """Run the project's migration. This happens only at the start, because a reload could apply a half-written migration."""
         self._say(f"migrating: python {shlex.join(project.migrate)}")
         passed = self._place.folder / "migrated"  # a Child has no exit code
         command: list[str | Path] = ["/bin/sh", "-c", '"$@" && : > "$0"', passed, project.python, "-u", *project.migrate]
@@ -225,7 +225,7 @@ def _failed(summary: str) -> ConfigError:
 
 
 async def _await_ports(services: Child, ports: Iterable[int]) -> None:
-    """A service listens once its start hooks have run."""
+    """Wait until the services listen on all `ports`. A service listens once its start hooks have run."""
     deadline = time.monotonic() + stretched(_START_SECONDS)
     for port in ports:
         while not _is_listening(port):
@@ -253,7 +253,7 @@ def _check_port(port: int) -> None:
 
 
 def _check_tls(tls: Tls, folder: Path) -> Tls:
-    """With absolute paths. Envoy would only log a wrong file, and not listen."""
+    """Validate the TLS files, and return the settings with absolute paths. Envoy would only log a bad file, and not listen."""
     cert, key, client_ca = (name and str(folder / name) for name in (tls.cert, tls.key, tls.client_ca))
     try:
         trial = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -267,7 +267,10 @@ def _check_tls(tls: Tls, folder: Path) -> Tls:
 
 
 def _drop_bytecode(sources: Iterable[Path]) -> None:
-    """Python takes a file of the same size, saved within the same second, for unchanged."""
+    """Delete the cached bytecode of changed files.
+
+    Python treats a file of the same size, saved within the same second, as unchanged.
+    """
     for source in sources:
         with suppress(OSError):
             for compiled in (source.parent / "__pycache__").iterdir():

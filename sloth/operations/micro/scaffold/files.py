@@ -1,4 +1,4 @@
-"""Names, and writing without overwriting."""
+"""Validates the names of generated code, and writes files without overwriting existing files."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _LONGEST = 40  # leaves room in a Kubernetes name, which ends at 63
 
 
 def convert_name(text: str, hint: str, reserved: Container[str] = ()) -> tuple[str, str]:
-    """`order-history` and `order_history` for `Order History`. Raises UsageError."""
+    """Return the service name and the identifier, such as `order-history` and `order_history` for `Order History`.
+
+    Raises UsageError.
+    """
     plain = "".join(sign for sign in unicodedata.normalize("NFKD", text) if not unicodedata.combining(sign))
     name = to_service_name(plain)
     identifier = name.replace("-", "_")
@@ -36,12 +39,12 @@ def convert_name(text: str, hint: str, reserved: Container[str] = ()) -> tuple[s
 
 
 def refuse_existing(what: str, hint: str) -> UsageError:
-    """The error for what would be overwritten."""
+    """Return the error for a file, service or route that already exists and would be overwritten."""
     return UsageError("micro/already-exists", f"{what} already exists", detail="nothing was written", hint=hint)
 
 
 def create_files(texts: Mapping[Path, str], hint: str) -> None:
-    """Write none of them if one exists. Raises UsageError."""
+    """Create all the files, or none if any of them exists. Raises UsageError."""
     with _explain_errors():
         for path in texts:
             blocked = [parent for parent in path.parents if os.path.lexists(parent) and not parent.is_dir()]

@@ -1,4 +1,4 @@
-"""The work of `sloth micro generate handler`. The user's file is parsed, never imported."""
+"""Implements `sloth micro generate handler`. The user's file is parsed, never imported."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class _Class(NamedTuple):
 
 
 def add_handler(folder: Path, text: str, *, service: str, method: str, path: str) -> Outcome:
-    """Raises SlothError."""
+    """Add a handler method with a route to a service's class. Raises SlothError."""
     project = load_project(folder)
     service, found = _choose(_find_classes(project), to_service_name(service))
     hint = _HINT.format(service)

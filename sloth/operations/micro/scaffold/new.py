@@ -1,4 +1,4 @@
-"""The work of `sloth micro new`."""
+"""Implements `sloth micro new`."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _TAKEN = {
 
 
 def create_project(folder: Path, template: str) -> Outcome:
-    """Raises UsageError."""
+    """Create a project in `folder` from a template. Raises UsageError."""
     name, package = convert_name(os.path.basename(os.path.abspath(folder)), "sloth micro new shop", _TAKEN)
     targets, dependencies = _CONTENTS[template]
     services = [f"{package}.{target}" for target in targets]

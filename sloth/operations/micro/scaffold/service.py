@@ -1,4 +1,4 @@
-"""The work of `sloth micro generate service`."""
+"""Implements `sloth micro generate service`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _TAKEN = ("service", "struct", "item", "none", "true", "false")  # as a class, e
 
 
 def add_service(folder: Path, text: str) -> Outcome:
-    """The new module lies beside that of the project's first service. Raises SlothError."""
+    """Add a service module and its test. The module goes beside the module of the project's first service. Raises SlothError."""
     project, hint = load_project(folder), "sloth micro generate service billing"
     name, identifier = convert_name(text, hint, _TAKEN)
     if name in (to_service_name(target.partition(":")[2]) for target in project.services):
@@ -48,7 +48,10 @@ def add_service(folder: Path, text: str) -> Outcome:
 
 
 def _list_service(text: str, target: str) -> str | None:
-    """The file with one more service, and its comments and layout. The parser judges which of the likely places is right."""
+    """Return pyproject.toml with `target` added to `services`, keeping comments and layout, or None.
+
+    The TOML parser verifies each candidate position.
+    """
     wanted = tomllib.loads(text.removeprefix("\ufeff"))
     services = wanted["tool"]["sloth"]["micro"]["services"]
     last = re.escape(services[-1])

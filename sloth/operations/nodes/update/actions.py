@@ -1,4 +1,4 @@
-"""The work of `sloth nodes update`. Every function raises SlothError."""
+"""Implements `sloth nodes update`. Every function raises SlothError."""
 
 from __future__ import annotations
 
@@ -74,14 +74,14 @@ def update_nodes(options: Options, request: Request, *, yes: bool = False) -> Ou
 
 
 def _name_left_out(outcome: Outcome, cluster: Cluster, request: Request) -> Outcome:
-    """Name the chosen nodes that are silent. `up` installs no updates, so they need this command again."""
+    """Add the selected nodes that are unreachable to the outcome. `up` installs no updates, so they need this command again."""
     silent = {name: cluster.silent[name] for name in request.select(cluster) if name in cluster.silent}
     cluster = replace(cluster, silent=silent).with_waiting("its updates", silent)
     return name_silent(outcome, cluster, then=f"sloth nodes update {' '.join(silent)}")
 
 
 def abort_update(options: Options, request: Request) -> Outcome:
-    """Forget the unfinished update. Needs no node, and changes none."""
+    """Remove the unfinished update from the state. No node is contacted or changed."""
     if request != Request():
         summary = "--abort cannot be combined with nodes or with options of an update"
         raise UsageError("update/abort-alone", summary, hint="sloth nodes update --help")
@@ -101,7 +101,7 @@ def abort_update(options: Options, request: Request) -> Outcome:
 def look_for_updates(
     context: RunContext, request: Request, pace: Pace, note_prefix: str = "update"
 ) -> tuple[Cluster, UpdatePlan]:
-    """Read what waits on the nodes, and plan a new update or the rest of the unfinished one."""
+    """Read the pending updates on the nodes, and plan a new update or the rest of the unfinished update."""
     tools = context.tools
     kubectl_of(tools.distribution)
     cluster = context.cluster(as_recorded=True)

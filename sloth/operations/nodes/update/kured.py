@@ -38,7 +38,10 @@ def set_kured_lock(cluster: Cluster, *, locked: bool) -> Generator[Order, Any, N
 
 
 def write_lock(client: Client, _say: Callable[[str], None], *, nodes: Collection[str], locked: bool) -> bool:
-    """Return whether the lock changed. Somebody else's stays: one that names no node has paused kured already."""
+    """Take or release kured's lock, and return whether it changed.
+
+    Another holder's lock stays, because a lock that names no node already pauses kured.
+    """
     for _ in range(_ATTEMPTS - 1):
         try:
             return _try_write(client, nodes, locked=locked)

@@ -1,4 +1,4 @@
-"""`sloth nodes update` at a service that leaves it to the owner to roll out new images of nodes."""
+"""Implements `sloth nodes update` for a managed service at which the cluster's owner must roll out new node images."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from sloth.runtime.outages import announce_outages
 
 @dataclass
 class FindImages:
-    """Asks which of these pools of the spec, or of all, have a newer image. Changes nothing."""
+    """Ask the service which of `pools`, or of all pools if none is named, have a newer image. Changes nothing."""
 
     pools: Sequence[str]
     newer: Mapping[str, str] = field(default_factory=dict)  # pool at the cloud -> image
@@ -44,7 +44,10 @@ class FindImages:
 
 @dataclass(frozen=True)
 class RollPools:
-    """One pool at a time. The cloud knows the progress, so the same command continues."""
+    """Roll out the new images, one pool at a time.
+
+    The cloud tracks the progress, so repeating the command continues the update.
+    """
 
     images: Mapping[str, str]
     title: str = "Update pools"

@@ -1,4 +1,4 @@
-"""Phases before an update: wait for the nodes that an interrupted run has rebooted, and read what waits."""
+"""Phases before an update: wait for the nodes that an interrupted run has rebooted, and read the pending updates."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ DOWNLOADS = 16  # nodes that use the package mirror at once
 
 @dataclass(frozen=True)
 class AwaitInterrupted:
-    """Wait until the nodes whose turn was interrupted are up. They may be shutting down, off, or booting."""
+    """Wait until the nodes of an interrupted batch are up. They may be shutting down, off, or booting."""
 
     login_for: LoginFor
     names: Sequence[str]
     title: str = "Wait for interrupted nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises ConnectError for a node that stays away."""
+        """Start the nodes that are off, and wait for each node. Raises ConnectError for a node that stays unreachable."""
         running = {node.name: node for node in cluster.nodes}
         for lease in cluster.record.leases:
             if lease.name not in self.names:
@@ -59,7 +59,7 @@ def with_node(cluster: Cluster, started: Node) -> Cluster:
 
 @dataclass
 class FindUpdates:
-    """Fills `updates` for the named nodes that answer, and `overview`."""
+    """Read the pending updates of the named, reachable nodes into `updates`, and the cluster's status into `overview`."""
 
     distribution: Distribution
     names: Sequence[str]
@@ -69,7 +69,7 @@ class FindUpdates:
     title: str = "Find updates"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Changes only the package lists. Raises StepError if a source fails."""
+        """Refresh the package lists and read the updates. Nothing else changes. Raises StepError if a package source fails."""
         server = server_of(cluster)
         away = silent(cluster)
         scripts = {name: _refresh_and_list() for name in self.names if name not in away}

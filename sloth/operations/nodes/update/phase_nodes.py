@@ -39,13 +39,13 @@ Failures = dict[str, Exception]
 
 @dataclass(frozen=True)
 class DownloadUpdates:
-    """Download on all nodes first, so that a failing mirror leaves none drained."""
+    """Download the updates on all nodes first, so that a failing package mirror leaves no node drained."""
 
     updates: Mapping[str, Updates]
     title: str = "Download updates"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises StepError."""
+        """Download the packages on each node that has updates. Raises StepError."""
         scripts = {name: once(download_updates()) for name, updates in self.updates.items() if updates.packages}
         yield Each(title=self.title, scripts=scripts, width=DOWNLOADS)
         return cluster
@@ -53,7 +53,7 @@ class DownloadUpdates:
 
 @dataclass(frozen=True)
 class UpdateNodes:
-    """One group after the other; stops at the first failure. Fills `finished` and `rebooted`."""
+    """Update the nodes one batch at a time, and stop at the first failure. Fills `finished` and `rebooted`."""
 
     distribution: Distribution
     login_for: LoginFor
@@ -66,7 +66,7 @@ class UpdateNodes:
     own: str = ""  # the node that runs this: the phase ends before its reboot, and leaves the update unfinished
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Raises KubernetesError `update/halted`, or the refusal of a drain or of the quorum guard."""
+        """Update each batch. Raises KubernetesError `update/halted`, or the error of a refused drain or quorum check."""
         progress = self.plan.progress
         total = len(progress.remaining)
         if self.plan.order and not progress.begun:
@@ -148,7 +148,7 @@ class UpdateNodes:
         return cluster, failures
 
     def _wait_for_node(self, cluster: Cluster, name: str) -> list[Step]:
-        """Return a server's steps that prove the node alive: Kubernetes shows a lost one as Ready for 50 s."""
+        """Return a control-plane node's steps that prove the node alive. Kubernetes shows a lost node as Ready for 50 s."""
         node = cluster.node(name)
         answers = Wait(
             title=f"wait until {name} responds through the mesh",
@@ -163,7 +163,7 @@ class UpdateNodes:
 
 @dataclass(frozen=True)
 class EndUpdate:
-    """Undo what the turns have left, and remove the update from the record."""
+    """Spread the DNS pods again and release kured's lock after the batches, and remove the update from the state."""
 
     distribution: Distribution
     title: str = "End the update"

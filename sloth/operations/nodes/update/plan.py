@@ -1,4 +1,4 @@
-"""Decides which nodes are updated in which order, and what stands in the way."""
+"""Decides which nodes are updated in which order, and finds the problems that block the update."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from sloth.phases.rolling.finding import blocks, warns
 
 @dataclass(frozen=True, kw_only=True)
 class UpdatePlan:
-    """What one run will do."""
+    """The updates, the order of the batches and the findings for one run of `sloth nodes update`."""
 
     updates: Mapping[str, Updates]
     order: Sequence[tuple[str, ...]]
@@ -62,7 +62,7 @@ def plan_update(cluster: Cluster, found: FindUpdates, pace: Pace) -> UpdatePlan:
 
 
 def _spared_servers(cluster: Cluster, found: FindUpdates) -> set[str]:
-    """Return the silent control-plane nodes if only workers are updated: no member of etcd stops then."""
+    """Return the unreachable control-plane nodes if only workers are updated, because no etcd member stops in that case."""
     workers = {lease.name for lease in cluster.record.leases if lease.role == "worker"}
     return set(cluster.silent) - workers if workers.issuperset(found.names) else set()
 
@@ -78,7 +78,7 @@ def _group_workers(cluster: Cluster, found: FindUpdates, workers: Sequence[str],
 
 
 def _check_nodes(cluster: Cluster, found: FindUpdates, needed: set[str]) -> list[Finding]:
-    """Check the needed nodes. Other workers that are away only count against the limits of their pools."""
+    """Check the nodes in `needed`. Other unreachable workers only count against the limits of their pools."""
     recorded = {name: address for name, address in names(cluster).items() if name in needed}
     nodes = {name: node for name, node in found.overview.nodes.items() if name in needed}
     for name in cluster.record.update.begun if cluster.record.update else ():

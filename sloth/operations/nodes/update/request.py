@@ -1,4 +1,4 @@
-"""What the user asks of `sloth nodes update`, and which nodes that means."""
+"""Holds the options of `sloth nodes update`, and selects the nodes that match them."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Request:
 
     @property
     def resume_command(self) -> str:
-        """The command that continues at the same pace."""
+        """The command that resumes this update with the same batch, canary and outage options."""
         words = [RESUME]
         if self.batch:
             words.append(f"--batch {self.batch}")
