@@ -22,21 +22,21 @@ def extra_hint(extra: str) -> str:
     libraries = list_libraries(extra)
     if not libraries:  # a plugin's own extra, or sloth runs from a folder
         return f"install the libraries of the extra `{extra}` for {sys.executable}"
-    place, words = Path(sys.prefix), shlex.join(libraries)
-    if installer := _installer(place):
+    prefix, words = Path(sys.prefix), shlex.join(libraries)
+    if installer := _installer(prefix):
         return f"{installer} {words}"
-    if place.is_relative_to("/nix/store"):
+    if prefix.is_relative_to("/nix/store"):
         return f"add {words} to the dependencies in sloth's flake.nix"
-    return f"install {words} into {place}; for the container image, build one that has them"
+    return f"install {words} into {prefix}; for the container image, build one that has them"
 
 
 def find_install_command(extra: str) -> str:
     """Return the command that installs an extra, if it needs no sudo and changes only sloth's own environment; otherwise ""."""
     from shutil import which
 
-    place = Path(sys.prefix)
-    is_own = (place / "pyvenv.cfg").is_file() and os.access(place, os.W_OK)
-    installer = shlex.split(_installer(place))
+    prefix = Path(sys.prefix)
+    is_own = (prefix / "pyvenv.cfg").is_file() and os.access(prefix, os.W_OK)
+    installer = shlex.split(_installer(prefix))
     return extra_hint(extra) if is_own and installer and which(installer[0]) and list_libraries(extra) else ""
 
 
@@ -70,17 +70,17 @@ def list_libraries(extra: str) -> list[str]:
     return []
 
 
-def _installer(place: Path) -> str:
+def _installer(prefix: Path) -> str:
     """Return the start of a command that adds packages to the given Python environment; "" if there is none."""
     from shutil import which
 
-    if (place / "pipx_metadata.json").is_file():
-        return f"pipx inject {shlex.quote(place.name)}"
-    if place.is_relative_to("/nix/store"):
+    if (prefix / "pipx_metadata.json").is_file():
+        return f"pipx inject {shlex.quote(prefix.name)}"
+    if prefix.is_relative_to("/nix/store"):
         return ""
-    settings, folder = place / "pyvenv.cfg", shlex.quote(str(place))
+    settings, folder = prefix / "pyvenv.cfg", shlex.quote(str(prefix))
     own = settings.is_file()  # else pip falls back to the user's folder
-    sudo = "sudo " if own and not os.access(place, os.W_OK) else ""
+    sudo = "sudo " if own and not os.access(prefix, os.W_OK) else ""
     if find_spec("pip"):
         return f"{sudo}{shlex.quote(sys.executable)} -m pip install"
     if own and re.search(r"^uv = ", settings.read_text(encoding="utf-8"), re.MULTILINE):

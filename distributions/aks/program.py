@@ -26,8 +26,8 @@ _TIMEOUTS = pulumi.CustomTimeouts(update=f"{PLUGIN.patience:.0f}s")
 def declare(cloud: Cloud, plan: ManagedPlan) -> None:
     """Declare the resource group, the cluster with its `system` pool, and the other pools."""
     tags = cloud.labels(plan)
-    place = {"location": cloud.region(plan.location), "tags": tags}
-    group = core.ResourceGroup(**plan.called("group"), **place)
+    common = {"location": cloud.region(plan.location), "tags": tags}
+    group = core.ResourceGroup(**plan.called("group"), **common)
     system = next(pool for pool in plan.pools if pool.name == SYSTEM)
     extended = plan.settings.get("support") == "extended"
     subnet = cloud.ground(plan)["subnet"] if plan.existing else None
@@ -47,7 +47,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
         default_node_pool={**_pool(system, tags, subnet), "temporary_name_for_rotation": f"{SYSTEM}next"},
         network_profile=_network(plan),
         **describe_updates(plan),
-        **place,
+        **common,
         opts=pulumi.ResourceOptions(custom_timeouts=_TIMEOUTS),  # for its pool
     )
     _mark_cluster(plan, cluster)

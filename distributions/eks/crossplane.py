@@ -68,14 +68,14 @@ def convert(plan: ManagedPlan, region: str, resource: Declared) -> Iterator[Decl
 
     Only separate resources can refer to other resources.
     """
-    place = {} if KINDS[resource.token].group == _IAM else {"region": region}
-    properties = {**place, **{"taint" if key == "taints" else key: value for key, value in resource.properties.items()}}
+    region_property = {} if KINDS[resource.token].group == _IAM else {"region": region}
+    properties = {**region_property, **{"taint" if key == "taints" else key: value for key, value in resource.properties.items()}}
     routes, identities = properties.pop("routes", ()), properties.pop("podIdentityAssociations", ())
     yield replace(resource, properties=properties)
     for route in routes:
         target = {"destinationCidrBlock" if key == "cidrBlock" else key: value for key, value in route.items()}
-        table = {**place, "routeTableId": Output(resource.name), **target}
+        table = {**region_property, "routeTableId": Output(resource.name), **target}
         yield Declared(token=_ROUTE, name=f"{resource.name}-default-route", properties=table)
     for identity in identities:
-        about = {**place, "clusterName": properties["clusterName"], "namespace": "kube-system", **identity}
+        about = {**region_property, "clusterName": properties["clusterName"], "namespace": "kube-system", **identity}
         yield Declared(token=_IDENTITY, name=f"{resource.name}-identity", properties=about)

@@ -122,11 +122,11 @@ def _do(title: str, command: str) -> Do:
     return Do(title=title, run=f"{command} >/dev/null", retry=_PATIENT, hint="sloth up")
 
 
-def _until_ready(turns: int = 1) -> Wait:
+def _until_ready(node_count: int = 1) -> Wait:
     return Wait(
         title="wait for kube-proxy",
         until=f"kubectl rollout status daemonset/kube-proxy -n kube-system --timeout=20s {ADMIN.flags} >/dev/null",
-        timeout=180.0 + 30 * turns,
+        timeout=180.0 + 30 * node_count,
         diagnose=WHY,
         hint="sloth kube logs daemonset/kube-proxy -n kube-system",
     )

@@ -58,14 +58,16 @@ def drop_in(node: Node, cluster: Cluster) -> str:
 
 def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
     """`nodeRegistration` of kubeadm's files. Kubernetes uses only the node's name and mesh address."""
-    place = placement_of(node, cluster)
+    placement = placement_of(node, cluster)
     # cAdvisor asks containerd itself which pod a cgroup belongs to.
-    cadvisor = [] if place == USUAL or _needs_cri_stats(node, cluster) else [{"name": "containerd", "value": place.socket}]
+    cadvisor = (
+        [] if placement == USUAL or _needs_cri_stats(node, cluster) else [{"name": "containerd", "value": placement.socket}]
+    )
     # Inspect refuses a host with data of etcd; other files in that folder, such as lost+found, do no harm.
     harmless = ["DirAvailable--var-lib-etcd"] if node.is_control_plane else []
     return {
         "name": node.name,
-        "criSocket": f"unix://{place.socket}",
+        "criSocket": f"unix://{placement.socket}",
         "taints": taints(node, cluster),
         "imagePullSerial": False,
         "ignorePreflightErrors": [*node.machine.profile.ignore_preflight, *harmless],

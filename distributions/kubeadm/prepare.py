@@ -41,9 +41,9 @@ _KUBEADM_DROP_IN = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"
 
 def steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return all steps that prepare a host, in order."""
-    place = placement_of(node, cluster)
+    layout = placement_of(node, cluster)
     return [
-        *disk_steps(node, cluster, [place.unit, "kubelet"], [place.root, "/var/lib/etcd", "/etc/kubernetes"]),
+        *disk_steps(node, cluster, [layout.unit, "kubelet"], [layout.root, "/var/lib/etcd", "/etc/kubernetes"]),
         *host.packages(node, cluster),
         *remove_outdated_flags(node, cluster),
         *_deliver(node, cluster, "binary"),
@@ -66,8 +66,8 @@ def _deliver(node: Node, cluster: Cluster, kind: str) -> tuple[Step, ...]:
 
 
 @lru_cache(maxsize=32)  # the nodes of a pool get the same
-def _build_deliveries(wanted: tuple[Artifact, ...], delivery: Delivery, place: Placement, *, baked: bool) -> tuple[Step, ...]:
-    return tuple(step for artifact in wanted for step in deliver(place.placed(artifact), delivery, baked=baked))
+def _build_deliveries(wanted: tuple[Artifact, ...], delivery: Delivery, layout: Placement, *, baked: bool) -> tuple[Step, ...]:
+    return tuple(step for artifact in wanted for step in deliver(layout.placed(artifact), delivery, baked=baked))
 
 
 def _control_plane_files(node: Node, cluster: Cluster) -> list[Step]:

@@ -79,30 +79,30 @@ def reset(node: Node, cluster: Cluster, *, is_founder: bool = False) -> Do:
 
 
 def stop_containers(node: Node, cluster: Cluster) -> Do:
-    place = placement_of(node, cluster)
-    script = text("stop-containers.sh", UNIT=place.unit, PROGRAMS=place.programs, STATE=place.state, ROOT=place.root)
+    layout = placement_of(node, cluster)
+    script = text("stop-containers.sh", UNIT=layout.unit, PROGRAMS=layout.programs, STATE=layout.state, ROOT=layout.root)
     return Do(title="stop the pods", run=f"(\n{mount_functions()}{script}{forget_pod_addresses()})", timeout=240.0)
 
 
 def host_paths(node: Node, cluster: Cluster) -> list[str]:
     """List the paths that kubeadm, containerd and etcd write on a host, including their binaries."""
-    place = placement_of(node, cluster)
-    programs = [place.placed(each).path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
-    runtime = [f"/etc/systemd/system/{place.unit}.service", place.config, place.root, place.state]
-    shared = ["/opt/containerd", "/run/nri"] if place == USUAL else []
+    layout = placement_of(node, cluster)
+    programs = [layout.placed(each).path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
+    runtime = [f"/etc/systemd/system/{layout.unit}.service", layout.config, layout.root, layout.state]
+    shared = ["/opt/containerd", "/run/nri"] if layout == USUAL else []
     etcd = ["/var/lib/etcd/member"] if node.is_control_plane else []
     return [*_PATHS, *programs, *runtime, *shared, *etcd, *hardening_paths(cluster, control_plane=node.is_control_plane)]
 
 
 def remove(node: Node, cluster: Cluster) -> Script[None]:
     """Stop the node's services and pods, and remove their mounts and network settings from the kernel."""
-    place = placement_of(node, cluster)
+    layout = placement_of(node, cluster)
     state = node_state(node, cluster)
-    kill_shims = f"pkill -KILL --ns 1 --nslist pid -f '^{place.programs}/containerd-shim-runc-v2 -namespace k8s.io '"
+    kill_shims = f"pkill -KILL --ns 1 --nslist pid -f '^{layout.programs}/containerd-shim-runc-v2 -namespace k8s.io '"
     yield [
         Do(
             title="undo kubeadm's work",
-            unless=f"! [ -e /var/lib/kubelet/config.yaml ] || ! [ -x /usr/local/bin/kubeadm ] || ! [ -e {place.config} ]",
+            unless=f"! [ -e /var/lib/kubelet/config.yaml ] || ! [ -x /usr/local/bin/kubeadm ] || ! [ -e {layout.config} ]",
             run=f"(\n{mount_functions()}{state.stop})",
             timeout=180.0,
             hint="sloth down",

@@ -68,13 +68,13 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
         f"--bump-revision {revision_bump(cluster.record)} --mark-compacted >/dev/null 2>{snapshot}/said || "
         f"{{ cat {snapshot}/said >&2; rm -rf {scratch}; false; }}"
     )
-    place = f"mv -T {scratch}/member /var/lib/etcd/member && rmdir {scratch}"  # it fails rather than replace data
+    move_data = f"mv -T {scratch}/member /var/lib/etcd/member && rmdir {scratch}"  # it fails rather than replace data
     unpack = f"tar -C / --no-overwrite-dir --exclude={ENCRYPTION.lstrip('/')} -xpf {snapshot}/files.tar"
     steps: list[Step] = [
         *files(cluster),
         Do(title="restore the cluster's keys", run=f"(umask 022; mkdir -p {ETCD_PKI}) && {unpack}"),
         Do(title="restore the snapshot", run=data, timeout=600.0, hint=f"sloth ssh {node.name} -- df -h"),
-        Do(title="switch etcd to the restored data", run=place),
+        Do(title="switch etcd to the restored data", run=move_data),
         Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
         # CoreDNS came with the data; kubeadm takes it for one to migrate, which it cannot from a version newer than its own.
         kubeadm(

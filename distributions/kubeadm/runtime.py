@@ -17,12 +17,12 @@ def config(node: Node, cluster: Cluster) -> str:
     """Containerd's configuration, version 3. Kubelet and containerd must use the same cgroup driver."""
     flags = node.machine.profile.containerd
     runc = own_runc(cluster.delivery)
-    place = placement_of(node, cluster)
-    folders = {"ROOT": place.root, "STATE": place.state}
+    layout = placement_of(node, cluster)
+    folders = {"ROOT": layout.root, "STATE": layout.state}
     return text(
         "containerd.toml",
         **folders,
-        BESIDE="" if place == USUAL else text("containerd-beside.toml", **folders),
+        BESIDE="" if layout == USUAL else text("containerd-beside.toml", **folders),
         SANDBOX=image(cluster.delivery, "pause") or _PAUSE,
         FLAGS="".join(f"  {key} = {str(bool(value)).lower()}\n" for key, value in sorted(flags.items())),
         RUNC=f"  BinaryName = '{runc}'\n" if runc else "",
@@ -32,24 +32,24 @@ def config(node: Node, cluster: Cluster) -> str:
 
 def steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps that write containerd's configuration and systemd unit."""
-    place = placement_of(node, cluster)
-    binary = f"{place.programs}/containerd"
-    unit = Unit(name=place.unit, reads=[place.config], binary=binary, texts=TEXTS, template="containerd.service")
-    ctr = Put(path=_CTR, content=f'#!/bin/sh\nexec {place.programs}/ctr --address {place.socket} "$@"\n', mode=0o755)
+    layout = placement_of(node, cluster)
+    binary = f"{layout.programs}/containerd"
+    unit = Unit(name=layout.unit, reads=[layout.config], binary=binary, texts=TEXTS, template="containerd.service")
+    ctr = Put(path=_CTR, content=f'#!/bin/sh\nexec {layout.programs}/ctr --address {layout.socket} "$@"\n', mode=0o755)
     # Where no process may lower its OOM score (a container without that right), asking for it would stop the unit.
     oom = "0" if node.machine.profile.containerd.get("restrict_oom_score_adj") else "-999"
     spec = cluster.spec
     return [
         *runtime_settings(node, spec, unit),
-        *([] if place == USUAL else [ctr]),
-        file_with_logins(place.config, config(node, cluster) + logins_toml(spec), spec, mode=0o644),
-        *unit.steps(OOM=oom, OUTBOUND=runtime_unit_lines(spec), START=_start(place)),
+        *([] if layout == USUAL else [ctr]),
+        file_with_logins(layout.config, config(node, cluster) + logins_toml(spec), spec, mode=0o644),
+        *unit.steps(OOM=oom, OUTBOUND=runtime_unit_lines(spec), START=_start(layout)),
     ]
 
 
-def _start(place: Placement) -> str:
-    if place == USUAL:
-        return f"ExecStart={place.programs}/containerd"
+def _start(layout: Placement) -> str:
+    if layout == USUAL:
+        return f"ExecStart={layout.programs}/containerd"
     # It looks for its shim in PATH first, where it would find the host's.
-    path = f"{place.programs}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-    return f"Environment=PATH={path}\nExecStart={place.programs}/containerd --config {place.config}"
+    path = f"{layout.programs}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+    return f"Environment=PATH={path}\nExecStart={layout.programs}/containerd --config {layout.config}"

@@ -87,8 +87,8 @@ def _plain(pod: str, cluster: Cluster) -> list[str]:
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:
     """Recreate each component whose flags have changed, and wait until the component works before the next is recreated."""
-    look = "; ".join(f"{{ {_in_force(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
-    stale = (yield from run_step(Ask(title="find components with other settings", run=f"{look}; true"))).out.split()
+    checks = "; ".join(f"{{ {_in_force(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
+    stale = (yield from run_step(Ask(title="find components with other settings", run=f"{checks}; true"))).out.split()
     if not stale:
         return
     own = Put(path=CONFIG, content=init_text(node, with_own_image(node, cluster)), mode=0o600)

@@ -35,8 +35,8 @@ def ground(plan: CloudPlan, *, managed: bool = True) -> Shared:
     if plan.private:
         address = aws.ec2.Eip(**_named(plan, "nat-address"), domain="vpc", opts=pulumi.ResourceOptions(depends_on=[way_out]))
         # Where nodes are: some zones have no NAT gateways. It stays there, whoever comes and goes.
-        place = {"subnet_id": public[f"public-{plan.location}"], "opts": pulumi.ResourceOptions(ignore_changes=["subnetId"])}
-        nat = aws.ec2.NatGateway(**_named(plan, "nat"), allocation_id=address.id, **place)
+        nat_args = {"subnet_id": public[f"public-{plan.location}"], "opts": pulumi.ResourceOptions(ignore_changes=["subnetId"])}
+        nat = aws.ec2.NatGateway(**_named(plan, "nat"), allocation_id=address.id, **nat_args)
         private = _subnets(plan, "private", vpc, zones, managed, nat_gateway_id=nat.id)
     return {**public, **private, "vpc": vpc.id}
 
@@ -101,8 +101,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     for index, (volume, disk) in enumerate(zip(server.volumes, disks, strict=True)):
         # Nothing on it is kept when a volume goes, and a disk that is still mounted would never be let go otherwise.
         name, device = f"{server.name}-{volume.name}-attachment", f"/dev/sd{chr(ord('f') + index)}"
-        place = {"device_name": device, "instance_id": made.id, "volume_id": disk.id}
-        aws.ec2.VolumeAttachment(name, **place, force_detach=True)
+        attachment = {"device_name": device, "instance_id": made.id, "volume_id": disk.id}
+        aws.ec2.VolumeAttachment(name, **attachment, force_detach=True)
     if server.address:  # reassociation lets a run repeat an association that an interrupted run has not recorded
         aws.ec2.EipAssociation(
             f"{server.name}-association", allocation_id=server.address.id, instance_id=made.id, allow_reassociation=True
@@ -164,12 +164,12 @@ def _subnets(plan: CloudPlan, kind: str, vpc: Any, zones: list[str], managed: bo
     made = {}
     for zone in zones:
         name, part = f"{kind}-{zone}", ord(zone[-1]) - ord("a") + (16 if kind == "private" else 0)
-        place = {"vpc_id": vpc.id, "availability_zone": zone, "cidr_block": str(parts[part])}
+        subnet_args = {"vpc_id": vpc.id, "availability_zone": zone, "cidr_block": str(parts[part])}
         about = _named(plan, name)
         if managed:  # its node groups take addresses as the subnet says, and its controllers find subnets by this tag
             about["map_public_ip_on_launch"] = kind == "public"
             about["tags"][f"kubernetes.io/role/{'elb' if kind == 'public' else 'internal-elb'}"] = "1"
-        subnet = aws.ec2.Subnet(**about, **place)
+        subnet = aws.ec2.Subnet(**about, **subnet_args)
         # The association's word for it: so servers come after their way out, and can install packages when they boot.
         made[name] = aws.ec2.RouteTableAssociation(f"{name}-route", subnet_id=subnet.id, route_table_id=table.id).subnet_id
     return made

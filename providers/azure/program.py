@@ -23,9 +23,9 @@ _STANDARD = {"sku": "Standard", "allocation_method": "Static"}
 
 def network(plan: CloudPlan) -> Shared:
     """Declare the resource group, network, security group and availability set, and a NAT gateway for private nodes."""
-    place = _place(plan)
-    group = core.ResourceGroup(**plan.called("group"), **place).name
-    there = {"resource_group_name": group, **place}
+    common = _place(plan)
+    group = core.ResourceGroup(**plan.called("group"), **common).name
+    there = {"resource_group_name": group, **common}
     firewall = az.NetworkSecurityGroup(**plan.called("firewall"), security_rules=_rules(plan), **there)
     guard = owning(firewall, shared={"securityRules": _admits_nobody}).id
     if plan.ccm:  # azure-ccm needs a group for its rules. It gets one that nothing uses: `up` would undo changes to the other.
@@ -71,8 +71,8 @@ def _own_network(plan: CloudPlan, guard: Any, there: Mapping[str, Any]) -> Share
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
     """Declare a virtual machine with its address, network interface and disks."""
-    place, zone = _place(plan, server.name), zone_of(server.location) or None
-    there = {"resource_group_name": shared["group"], **place}
+    common, zone = _place(plan, server.name), zone_of(server.location) or None
+    there = {"resource_group_name": shared["group"], **common}
     address = az.PublicIp(**plan.called(f"{server.name}-address"), **_STANDARD, **there) if server.public else None
     plug = {"name": "main", "private_ip_address_allocation": "Dynamic", "subnet_id": shared["subnet" if address else "private"]}
     plug |= {"public_ip_address_id": address.id} if address else {}
@@ -102,7 +102,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         opts=pulumi.ResourceOptions(ignore_changes=_PINNED, depends_on=guards),
         **(_SPOT if server.spot else {}),
         **_image(server.image),
-        **{**there, "tags": {**place["tags"], ZONE_TAG: server.location}},
+        **{**there, "tags": {**common["tags"], ZONE_TAG: server.location}},
     )
     owning(machine, defaults=["identity.type"], shared=["identity.identityIds"])
     for lun, volume in enumerate(server.volumes):

@@ -97,7 +97,7 @@ def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Return the regions with their zones, and the images. Pulumi reports no prices or quotas, and sizes are not verified."""
-    regions = sorted({cloud.region(place) for place in wanted.locations})
+    regions = sorted({cloud.region(location) for location in wanted.locations})
     locations = answers({region: partial(core.get_location, location=region) for region in regions}, _NO_REGION)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in locations.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
@@ -129,7 +129,7 @@ def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
 
 def _machine(cloud: Cloud, item: Any, state: Any) -> Machine:
     tags = item.tags or {}
-    place = tags.get(ZONE_TAG, item.location)
+    location = tags.get(ZONE_TAG, item.location)
     return cloud.machine(
         tags.get(NODE_TAG, item.name),
         item.id,
@@ -137,8 +137,8 @@ def _machine(cloud: Cloud, item: Any, state: Any) -> Machine:
         private=state.private_ip_address,
         network=item.resource_group_name,
         running=state.power_state in ("running", "starting"),
-        region=cloud.region(place),
-        zone=place if zone_of(place) else "0",  # as Azure's own controller says it
+        region=cloud.region(location),
+        zone=location if zone_of(location) else "0",  # as Azure's own controller says it
     )
 
 

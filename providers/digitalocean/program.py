@@ -55,15 +55,15 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     """Declare one Droplet. Its volumes are created first, so that they are available when the Droplet boots."""
     # To need their ids is to wait for them: nothing stands open before the firewall is there, or downloads before the gateway is.
     first = [shared[name] for name in ("network", "firewall", *(() if server.public else ("gateway",)))]
-    place = pulumi.Output.all(*first).apply(lambda ids: str(ids[0]))
+    vpc_id = pulumi.Output.all(*first).apply(lambda ids: str(ids[0]))
     if pulumi.runtime.is_dry_run():  # a firewall that must be recreated has no id yet, which would look like another VPC
-        place = shared["network"]
+        vpc_id = shared["network"]
     made = do.Droplet(
         **plan.called(server.name),
         region=server.location,
         size=server.size,
         image=server.image,
-        vpc_uuid=place,
+        vpc_uuid=vpc_id,
         public_networking=server.public,
         ssh_keys=[shared["key"]],
         user_data=user_data(server),

@@ -33,14 +33,14 @@ def ground(plan: CloudPlan) -> Shared:
     if plan.existing:
         return _existing_ground(plan)
     net = compute.Network(**plan.called("network"), **_tag(plan), auto_create_subnetworks=False).id
-    place = {"region": PLUGIN.region(plan.location), **_tag(plan)}
+    common = {"region": PLUGIN.region(plan.location), **_tag(plan)}
     subnet = compute.Subnetwork(
-        **plan.called("subnet"), network=net, ip_cidr_range=plan.network, private_ip_google_access=True, **place
+        **plan.called("subnet"), network=net, ip_cidr_range=plan.network, private_ip_google_access=True, **common
     )
     shared = {"network": net, "subnet": subnet.id}
     if plan.private:
-        router = compute.Router(**plan.called("router"), network=net, **place)
-        nat = compute.RouterNat(**plan.called("nat"), region=place["region"], router=router.name, **_ALL)
+        router = compute.Router(**plan.called("router"), network=net, **common)
+        nat = compute.RouterNat(**plan.called("nat"), region=common["region"], router=router.name, **_ALL)
         owning(nat, defaults=["natIpAllocateOption", "sourceSubnetworkIpRangesToNat"])
         # Private machines come after their way out: the first thing that they do is to install packages.
         shared["private"] = _after(nat, subnet.id)
@@ -64,13 +64,13 @@ def _after(resource: pulumi.CustomResource, subnet: Any) -> Any:
 def network(plan: CloudPlan) -> Shared:
     """Declare the network, the firewall rules and a placement policy."""
     shared = ground(plan)
-    net, place = shared["network"], {"region": PLUGIN.region(plan.location), **_tag(plan)}
+    net, common = shared["network"], {"region": PLUGIN.region(plan.location), **_tag(plan)}
     # A VPC refuses by itself what no rule lets in. The subnet has IPv4 only: IPv6 sources cannot occur.
     for rule in plan.firewall_rules():
         if rule.port and rule.v4:
             allow(plan, rule.name, net, rule.port, rule.protocol, source_ranges=rule.v4)
     # The most domains that there are: control planes stand on different hardware.
-    spread = compute.ResourcePolicy(**plan.called("spread"), group_placement_policy={"availability_domain_count": 8}, **place)
+    spread = compute.ResourcePolicy(**plan.called("spread"), group_placement_policy={"availability_domain_count": 8}, **common)
     if plan.private and not plan.options.get("bastion"):  # private nodes are reached through public ones
         nodes = {"source_tags": node_tags(plan)} if plan.existing else {"source_ranges": [plan.network]}
         allow(plan, "jump", net, 22, "tcp", **nodes)

@@ -63,8 +63,8 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
             name = item.labels.get("sloth-instance", f"{spec.name}-{node}")
             nodes |= {f"projects/{project}/zones/{zone}/instances/{name}": node} if zone else {}
         for collection, part in _ONCE.items():
-            place = "global" if collection == "networks" else f"regions/{region}"
-            nodes.setdefault(f"projects/{project}/{place}/{collection}/{spec.name}-{part}", "")
+            scope_path = "global" if collection == "networks" else f"regions/{region}"
+            nodes.setdefault(f"projects/{project}/{scope_path}/{collection}/{spec.name}-{part}", "")
     for path in [path for path in nodes if "/instances/" in path]:
         nodes.pop(path.replace("/instances/", "/disks/"), None)  # a boot disk comes and goes with its machine
     replies = answers({path: _question(path, spec.name) for path in nodes}, _ABSENT)
@@ -185,8 +185,8 @@ def _question(path: str, cluster: str) -> Any:
 
     Examples are `projects/P/zones/Z/instances/I` and `projects/P/global/networks/N`.
     """
-    _, project, scope, *place, collection, name = path.split("/")
-    where = {scope.removesuffix("s"): place[0]} if place else {}
+    _, project, scope, *location, collection, name = path.split("/")
+    where = {scope.removesuffix("s"): location[0]} if location else {}
     more = {"network": f"{cluster}-network"} if collection == "routers" else {}
     return partial(getattr(compute, _KINDS[collection][2]), name=name, project=project, **where, **more)
 
@@ -199,9 +199,9 @@ def _image(name: str) -> Any:
     return partial(compute.get_image, project=project, family=family)
 
 
-def _size(item: Any, places: frozenset[str]) -> Size:
+def _size(item: Any, zones: frozenset[str]) -> Size:
     kind = hardware(item.architecture)
-    return Size(name=item.name, cpus=item.guest_cpus, memory=item.memory_mb, architecture=kind, locations=places)
+    return Size(name=item.name, cpus=item.guest_cpus, memory=item.memory_mb, architecture=kind, locations=zones)
 
 
 def _path(link: str) -> str:

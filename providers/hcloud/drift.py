@@ -71,7 +71,7 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[F
     firewalls = {int(item.id) for item in ours if item.kind == "firewall"}
 
     def is_inside(item: Any) -> bool:
-        return any(place["network"] in networks for place in item["private_net"] or ())
+        return any(link["network"] in networks for link in item["private_net"] or ())
 
     for item in _list_all(reader, "servers"):
         if is_inside(item) or any(firewall["id"] in firewalls for firewall in item["public_net"].get("firewalls") or ()):

@@ -135,9 +135,9 @@ def _private_place(server: Any, networks: list[Any]) -> tuple[str, str]:
     """Return the server's address in its cluster's network, and the network's id, which a list of servers leaves at 0."""
     matching = [network for network in networks if _cluster_id(network) == _cluster_id(server)]
     for network in matching or networks:
-        for place in server.networks or ():
-            if place.ip and ip_address(place.ip) in ip_network(network.ip_range):
-                return place.ip, str(int(network.id))
+        for link in server.networks or ():
+            if link.ip and ip_address(link.ip) in ip_network(network.ip_range):
+                return link.ip, str(int(network.id))
     return "", ""
 
 
@@ -170,7 +170,7 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 
 
 def _size(item: Any) -> Size:
-    places = frozenset(place.name for place in item.locations if place.available and not place.is_deprecated)
+    places = frozenset(location.name for location in item.locations if location.available and not location.is_deprecated)
     # No locations at all would mean that the cloud does not tell: what is sold out everywhere has to be somewhere else.
     return Size(
         name=item.name,

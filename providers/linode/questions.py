@@ -117,8 +117,8 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 def _size(item: Any, regions: dict[str, set[str]]) -> Size:
     """Describe a Linode type. It counts as available where the region supports its class, as nothing reports sold-out types."""
     needed = _OF_CLASS.get(item.class_, "Linodes")
-    places = [name for name, abilities in regions.items() if needed in abilities]
-    return Size(name=item.id, cpus=item.vcpus, memory=item.memory, locations=frozenset(places))
+    locations = [name for name, abilities in regions.items() if needed in abilities]
+    return Size(name=item.id, cpus=item.vcpus, memory=item.memory, locations=frozenset(locations))
 
 
 def _images(names: tuple[str, ...]) -> Iterator[tuple[str, str]]:

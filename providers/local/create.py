@@ -100,25 +100,27 @@ def seed_and_start(docker: Docker, request: MachineRequest, container: str) -> N
     docker.call("start", container)
 
 
-def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, place: Place, ports: tuple[int, int]) -> list[str]:
+def _arguments(
+    spec: ClusterSpec, request: MachineRequest, image: NodeImage, settings: Place, ports: tuple[int, int]
+) -> list[str]:
     ssh, api = ports
     server = request.role == "control-plane"
     folders = mounts.mounts_of(request.options)
     marks = {
         **{key: value for key, value in spec.labels.items() if not key.startswith("sloth.")},
         labels.CLUSTER: spec.name, labels.NODE: request.name, labels.ROLE: request.role, labels.POOL: request.pool,
-        labels.ADDRESS: place.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
-        labels.IMAGE: image.key, labels.MODE: place.mode, labels.CGROUP: place.cgroup, labels.CPU_SHARE: str(place.cpu_share),
-        labels.PROXY_MODE: place.proxy_mode, labels.MOUNTS: mounts.to_label(folders),
-        labels.EPHEMERAL_STORAGE: str(int(place.ephemeral_storage)),
+        labels.ADDRESS: settings.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
+        labels.IMAGE: image.key, labels.MODE: settings.mode, labels.CGROUP: settings.cgroup, labels.CPU_SHARE: str(settings.cpu_share),
+        labels.PROXY_MODE: settings.proxy_mode, labels.MOUNTS: mounts.to_label(folders),
+        labels.EPHEMERAL_STORAGE: str(int(settings.ephemeral_storage)),
     }  # fmt: skip
     publish = [f"127.0.0.1:{ssh}:22"] + ([f"127.0.0.1:{api}:6443"] if server else [])
-    network = ["--network", network_name(spec.name), "--ip", place.address]
+    network = ["--network", network_name(spec.name), "--ip", settings.address]
     network += [word for port in publish for word in ("--publish", port)]
     if isolation.is_isolated(spec):
-        network = isolation.node_options(spec.name, request.name, place.address)
+        network = isolation.node_options(spec.name, request.name, settings.address)
     return [
-        "--name", container_name(spec.name, request.name), "--hostname", request.name, *run_options(place.mode),
+        "--name", container_name(spec.name, request.name), "--hostname", request.name, *run_options(settings.mode),
         "--stop-signal", "SIGRTMIN+3",  # systemd's word for a clean shutdown
         *network,
         "--tmpfs", "/run", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec",  # noqa: S108 — inside the container
@@ -127,7 +129,7 @@ def _arguments(spec: ClusterSpec, request: MachineRequest, image: NodeImage, pla
             word for folder in ("/var/lib/containerd", "/var/lib/rancher")
             for word in ("--mount", f"type=volume,dst={folder},volume-label={labels.CLUSTER}={spec.name}")
         ),
-        *mounts.docker_options(folders), *limits.docker_options(place.limits, Resources(), Resources()),
+        *mounts.docker_options(folders), *limits.docker_options(settings.limits, Resources(), Resources()),
         *(word for key, value in marks.items() for word in ("--label", f"{key}={value}")),
-        image.ref, f"systemd.setenv=GOMAXPROCS={place.cpu_share}",  # for all services: docs/decisions/0028-quick-start.md
+        image.ref, f"systemd.setenv=GOMAXPROCS={settings.cpu_share}",  # for all services: docs/decisions/0028-quick-start.md
     ]  # fmt: skip

@@ -33,8 +33,8 @@ def _filters(*clusters: str) -> list[str]:
 
 def _address(docker: Docker, node: Container, other: str) -> str:
     """Return the node's address in the network shared with `other`. The address is fixed, so it survives restarts."""
-    place = int(IPv4Address(node.address)) % _HALF + (_HALF if node.cluster > other else 0)
-    return "".join(str(subnet[place]) for subnet in network.subnets(docker, *_filters(node.cluster, other)))
+    offset = int(IPv4Address(node.address)) % _HALF + (_HALF if node.cluster > other else 0)
+    return "".join(str(subnet[offset]) for subnet in network.subnets(docker, *_filters(node.cluster, other)))
 
 
 def addresses(docker: Docker, node: Container) -> dict[str, str]:

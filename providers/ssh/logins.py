@@ -75,8 +75,8 @@ def describe_alias(config: HostConfig, options: Mapping[str, Any]) -> dict[str, 
     except ConfigError:  # the login reports it
         hop = None
     while hop:
-        place = {"address": hop.address, "port": hop.port, "user": hop.user}
-        jumps.append({**place, "hostKeys": list(hop.host_keys), "keyFiles": list(hop.identities.files)})
+        target = {"address": hop.address, "port": hop.port, "user": hop.user}
+        jumps.append({**target, "hostKeys": list(hop.host_keys), "keyFiles": list(hop.identities.files)})
         hop = hop.bastion
     notes = {
         "keyFiles": list(config.identities.files),
@@ -163,10 +163,10 @@ def _find_route(config: HostConfig, options: Mapping[str, Any], depth: int = 0) 
 
 def _parse_jump(text: str) -> Destination:
     """Read `[user@]host[:port]`, with an IPv6 address in brackets."""
-    user, _, place = text.removeprefix("ssh://").rpartition("@")
-    host, colon, port = place.rpartition(":")
+    user, _, host_and_port = text.removeprefix("ssh://").rpartition("@")
+    host, colon, port = host_and_port.rpartition(":")
     if not colon or not port.isdigit():
-        host, port = place, "0"
+        host, port = host_and_port, "0"
     return Destination(host.strip("[]"), user, int(port))
 
 

@@ -137,7 +137,7 @@ class Servers:
             raise
         return instance
 
-    def _await(self, ident: str, is_done: Callable[[Instance], bool], goal: str) -> Instance:
+    def _await(self, ident: str, is_done: Callable[[Instance], bool], description: str) -> Instance:
         for waited in keep_trying(_BOOT):
             with suppress(UncertainError):
                 instance = self._get(ident)
@@ -145,7 +145,7 @@ class Servers:
                     return instance
                 if instance is None and waited >= _LAG:
                     raise LookupError(f"server {ident} has disappeared")
-        raise LookupError(f"timed out after {_BOOT:.0f} s waiting for server {ident} to {goal}")
+        raise LookupError(f"timed out after {_BOOT:.0f} s waiting for server {ident} to {description}")
 
     def _describe(self, instance: Instance) -> Properties:
         vpcs = self._client.list_all(f"instances/{instance['id']}/vpcs", "vpcs")

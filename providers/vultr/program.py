@@ -17,8 +17,8 @@ ONCE = ["os_id", "user_data", "ssh_key_ids", "region"]
 
 def network(plan: CloudPlan) -> Shared:
     cidr = ip_network(plan.network)
-    place = {"region": plan.location, "v4_subnet": str(cidr.network_address), "v4_subnet_mask": cidr.prefixlen}
-    vpc = vultr.Vpc(**plan.called("network", "description"), **place)
+    vpc_args = {"region": plan.location, "v4_subnet": str(cidr.network_address), "v4_subnet_mask": cidr.prefixlen}
+    vpc = vultr.Vpc(**plan.called("network", "description"), **vpc_args)
     # A server with a firewall group gets only what the group's rules let in.
     group = vultr.FirewallGroup(**plan.called("firewall", "description"))
     for rule in plan.firewall_rules():

@@ -92,11 +92,11 @@ class DrainPlanner:
     def _may_be_lifted(self, budget: Object, pod: Pod, names: Collection[str]) -> bool:
         """Return whether an operator manages the budget and can move the pod's work elsewhere."""
         others = (make_ready(node) for name, node in self.snapshot.nodes.items() if name not in names)
-        has_other_place = any(not list_untolerated(pod.spec, node.taints) for node in others)
+        has_destination = any(not list_untolerated(pod.spec, node.taints) for node in others)
         if database := pod.labels.get(_DATABASE):
             neighbours = (each for each in self.snapshot.pods if each.namespace == pod.namespace and each is not pod)
-            has_other_place = any(each.labels.get(_DATABASE) == database for each in neighbours)
-        return has_other_place and is_operated(budget, self.workloads)
+            has_destination = any(each.labels.get(_DATABASE) == database for each in neighbours)
+        return has_destination and is_operated(budget, self.workloads)
 
 
 def _allows(budget: Object, pod: Pod, count: int) -> bool:

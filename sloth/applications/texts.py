@@ -127,21 +127,21 @@ def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]
     for process, own in list_processes(entry.values).items():
         variables = Variables(entry, secrets, own)
         if len({**entry.values.get("env", {}), **own.get("env", {})}) > _MAX_COUNT:
-            place = (*process, "env") if own.get("env") else ("env",)
-            return {place: TextError(f"exceeds the limit of {_MAX_COUNT} variables", "move variables to the `envFile`")}
-        for place, resolve in _list_texts(entry, variables, process, own):
-            if place in problems:  # an earlier process has the same text
+            value_path = (*process, "env") if own.get("env") else ("env",)
+            return {value_path: TextError(f"exceeds the limit of {_MAX_COUNT} variables", "move variables to the `envFile`")}
+        for value_path, resolve in _list_texts(entry, variables, process, own):
+            if value_path in problems:  # an earlier process has the same text
                 continue
             try:
                 text = "".join(resolve())
             except TextError as error:
-                problems[place] = error
+                problems[value_path] = error
                 continue
             stored = json.dumps(escape(text), ensure_ascii=False).encode()
-            room -= _ITEM_BYTES + len(place[-1]) + max(len(stored), variables.measure(text))
+            room -= _ITEM_BYTES + len(value_path[-1]) + max(len(stored), variables.measure(text))
             if room < 0:
                 problem = f"exceeds the limit of {MAX_VARIABLES_BYTES >> 10} KiB for the variables and commands of all processes"
-                return problems | {place: TextError(problem, "move variables to the `envFile`")}
+                return problems | {value_path: TextError(problem, "move variables to the `envFile`")}
     return problems
 
 
@@ -159,6 +159,6 @@ def _list_texts(
 def list_text_errors(entry: AddonSpec, secrets: Secrets) -> dict[Place, ConfigError]:
     """Return an error for each variable and command that cannot be resolved, or that exceeds a limit."""
     return {
-        place: ConfigError("config/app-text", f"{entry.name}: `{'.'.join(place)}` {error.problem}", hint=error.advice)
-        for place, error in _find_problems(entry, secrets).items()
+        value_path: ConfigError("config/app-text", f"{entry.name}: `{'.'.join(value_path)}` {error.problem}", hint=error.advice)
+        for value_path, error in _find_problems(entry, secrets).items()
     }

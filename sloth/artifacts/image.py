@@ -115,12 +115,12 @@ def write_layer(target: Path, files: Files) -> None:
                 tar.addfile(entry, stream)
 
 
-def files_below(folder: Path, place: str, pattern: str = "*") -> dict[str, Path]:
+def files_below(folder: Path, image_dir: str, pattern: str = "*") -> dict[str, Path]:
     """Map paths below the given directory of an image to the local files in `folder`."""
-    return {f"{place}/{path.relative_to(folder).as_posix()}": path for path in folder.rglob(pattern) if path.is_file()}
+    return {f"{image_dir}/{path.relative_to(folder).as_posix()}": path for path in folder.rglob(pattern) if path.is_file()}
 
 
-def compile_modules(folder: Path, place: str, python: str, interpreter: str = "") -> None:
+def compile_modules(folder: Path, image_dir: str, python: str, interpreter: str = "") -> None:
     """Compile the Python modules in `folder`, because pods cannot write bytecode and would compile at each start.
 
     Only the same Python version can compile for the pods (PEP 552).
@@ -130,4 +130,4 @@ def compile_modules(folder: Path, place: str, python: str, interpreter: str = ""
         env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")} | {"PYTHONHASHSEED": "0"}
         command = [program, "-S", "-m", "compileall", "-qq", "--invalidation-mode", "unchecked-hash"]
         # It fails for modules that are no valid Python, such as templates, and compiles the others.
-        subprocess.run([*command, "-s", str(folder), "-p", f"/{place}", "--", str(folder)], env=env, check=False)
+        subprocess.run([*command, "-s", str(folder), "-p", f"/{image_dir}", "--", str(folder)], env=env, check=False)

@@ -55,10 +55,10 @@ class Pusher:
         status, headers = self._send(host, "POST", f"{root}/blobs/uploads/{mount}", {}, b"")
         if status == HTTPStatus.CREATED:
             return 0
-        place = urljoin(f"{root}/blobs/uploads/", headers.get("Location", ""))
-        place += f"{'&' if '?' in place else '?'}{urlencode({'digest': digest})}"
+        upload_url = urljoin(f"{root}/blobs/uploads/", headers.get("Location", ""))
+        upload_url += f"{'&' if '?' in upload_url else '?'}{urlencode({'digest': digest})}"
         body = blob.path.read_bytes() if blob.path else blob.data
-        self._send(host, "PUT", place, {"Content-Type": "application/octet-stream"}, body)
+        self._send(host, "PUT", upload_url, {"Content-Type": "application/octet-stream"}, body)
         return blob.size
 
     def _head(self, host: str, url: str, headers: Mapping[str, str]) -> Mapping[str, str] | None:

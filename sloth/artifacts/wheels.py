@@ -91,7 +91,7 @@ class WheelFinder:
         indexes = [settings.get("index-url", PUBLIC_INDEX), *settings.get("extra-index-url", "").split()]
         has_index = settings.get("no-index", "").lower() not in ("1", "true", "yes", "on")
         self._indexes = [self._take_login(index).rstrip("/") for index in indexes if has_index]
-        self._links = [self._take_login(place) for place in settings.get("find-links", "").split()]
+        self._links = [self._take_login(location) for location in settings.get("find-links", "").split()]
         if settings.get("proxy") and has_index and not (os.environ.get("https_proxy") or os.environ.get("HTTPS_PROXY")):
             summary = "pip has a proxy of its own, and sloth takes proxies only from the environment"
             raise MachinesError("artifacts/no-wheel", summary, hint="fill in `export HTTPS_PROXY=http://HOST:PORT`")
@@ -109,18 +109,18 @@ class WheelFinder:
         if (noted := self._store.note(key)) and self._store.get((known := Wheel(**json.loads(noted))).sha256):
             return known
         problems = []
-        for place in (*self._links, *(f"{index}/{pin.name}/" for index in self._indexes)):
+        for location in (*self._links, *(f"{index}/{pin.name}/" for index in self._indexes)):
             try:
                 wheel = next(
-                    (each for each in self._list_fitting(place, pin, architecture, python) if each.sha256 in pin.hashes), None
+                    (each for each in self._list_fitting(location, pin, architecture, python) if each.sha256 in pin.hashes), None
                 )
             except (Refused, MachinesError, OSError) as error:
-                problems.append(f"{place}: {error}")
+                problems.append(f"{location}: {error}")
                 continue
             if wheel:
                 self._store.note(key, json.dumps(vars(wheel)))
                 return wheel
-            problems.append(f"{place}: no such file with a pinned hash")
+            problems.append(f"{location}: no such file with a pinned hash")
         summary = (
             f"found no wheel of {pin.name} {pin.version} for Python 3.{python} on {architecture}, which the nodes' sloth needs"
         )
@@ -133,13 +133,13 @@ class WheelFinder:
         except Refused as error:
             raise MachinesError("artifacts/no-wheel", f"cannot download {wheel.name}: {error}", hint=_HINT) from error
 
-    def _list_fitting(self, place: str, pin: Pin, architecture: str, python: int) -> Iterator[Wheel]:
-        if _is_remote(place):
-            page = self._http.read(place, headers={"Accept": "text/html", **self._log_in(place)}, limit=1 << 26)
+    def _list_fitting(self, location: str, pin: Pin, architecture: str, python: int) -> Iterator[Wheel]:
+        if _is_remote(location):
+            page = self._http.read(location, headers={"Accept": "text/html", **self._log_in(location)}, limit=1 << 26)
             links = re.findall(r"""href=["']([^"']+)""", page.decode(errors="replace"))
-            files = [tuple(urldefrag(urljoin(place, html.unescape(link)))) for link in links]
+            files = [tuple(urldefrag(urljoin(location, html.unescape(link)))) for link in links]
         else:
-            folder = Path(unquote(urlsplit(place).path) if place.startswith("file:") else place).expanduser()
+            folder = Path(unquote(urlsplit(location).path) if location.startswith("file:") else location).expanduser()
             files = [(str(path), "") for path in sorted(folder.iterdir())]
         for url, fragment in files:
             name = unquote(url.rpartition("/")[2].partition("?")[0])
@@ -161,5 +161,5 @@ class WheelFinder:
         return self._logins.get(urlsplit(url).netloc, {})
 
 
-def _is_remote(place: str) -> bool:
-    return place.startswith(("http://", "https://"))
+def _is_remote(location: str) -> bool:
+    return location.startswith(("http://", "https://"))

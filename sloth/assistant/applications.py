@@ -39,9 +39,9 @@ _COMMANDS = {
 
 async def list_applications(scope: Scope) -> list[Verdict]:
     """List the applications that the user may see, with their processes and deploys, but no health verdict. Raises SlothError."""
-    place = await choose_namespace(scope.client, scope.namespace)
+    selected_namespace = await choose_namespace(scope.client, scope.namespace)
 
-    async def read(kind: str, namespace: str = place, labels: str = LABEL) -> list[Object]:
+    async def read(kind: str, namespace: str = selected_namespace, labels: str = LABEL) -> list[Object]:
         return [item async for item in read_allowed(scope.client, kind, namespace, [], labels=labels)]
 
     journals, *lists = await asyncio.gather(read("configmaps", labels=JOURNAL_LABEL), *map(read, _KINDS))

@@ -66,19 +66,19 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
 
     `hide` masks a log before it is searched. Else a match would tell, letter by letter, what a mask hides.
     """
-    place, tail = namespace or scope.namespace or None, min(search.tail, MOST_LINES)
+    log_namespace, tail = namespace or scope.namespace or None, min(search.tail, MOST_LINES)
     labels = ""
     if what.startswith("cronjob"):  # it has no selector, but the pods of its runs have the labels of its template
-        job = (await scope.client.get("cronjobs", what.partition("/")[2], place))["spec"]["jobTemplate"]
+        job = (await scope.client.get("cronjobs", what.partition("/")[2], log_namespace))["spec"]["jobTemplate"]
         labels = selector_text({"matchLabels": job["spec"]["template"].get("metadata", {}).get("labels", {})})
     options = LogOptions(search.container, previous=search.previous)
-    sources = await scope.client.log_sources("" if labels else what, options, place, labels=labels)
+    sources = await scope.client.log_sources("" if labels else what, options, log_namespace, labels=labels)
     wanted = MOST_SEARCHED if search.filters else tail
     found, parts = [], []
     for source in sources[:MOST_LOGS]:
         stream = scope.client.logs(
             source.pod,
-            place,
+            log_namespace,
             container=source.container,
             previous=search.previous,
             since=search.since,
@@ -86,7 +86,7 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
             tail=wanted + _LEAD if search.until is None else None,
         )
         text = await _read_last(stream, wanted + _LEAD, search.until)
-        searched = _take_last((await hide(text, place or "") if hide else text).splitlines(), wanted)
+        searched = _take_last((await hide(text, log_namespace or "") if hide else text).splitlines(), wanted)
         matching = list(filter(search.matches, searched))
         lines = _take_last(matching, tail)
         found.append({"pod": source.pod, "container": source.container, "lines": lines})

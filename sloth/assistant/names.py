@@ -65,12 +65,12 @@ async def find_target(scope: Scope, words: str, kinds: Collection[str] = (), *, 
     usual = [find_builtin(each) or await scope.client.resource(each) for each in kinds or USUAL]
     # "The pods of web" and "the service web" may mean a Deployment: people use these words loosely.
     loose = wanted.kind is not None and wanted.kind.plural in ("pods", "services", "deployments", "jobs")
-    rounds = [usual] if wanted.kind is None else [[wanted.kind], *([usual] if loose else [])]
-    for resources in rounds:
+    attempts = [usual] if wanted.kind is None else [[wanted.kind], *([usual] if loose else [])]
+    for resources in attempts:
         if exact := await list_targets(scope, resources, wanted.namespace, wanted.name):
             target = _choose(scope, words, exact)
-            return target if resources is rounds[0] else _note_guess(target, words)
-    known = await list_targets(scope, list(dict.fromkeys(each for some in rounds for each in some)))
+            return target if resources is attempts[0] else _note_guess(target, words)
+    known = await list_targets(scope, list(dict.fromkeys(each for some in attempts for each in some)))
     is_bound = bool(wanted.namespace) and (not guess_namespace or await may_exist(scope, wanted.namespace))
     return _note_guess(_choose(scope, words, _find_near(words, wanted, known, is_bound=is_bound)), words)
 
@@ -136,8 +136,8 @@ def _rate(typed: str, name: str) -> float:
 
 async def _parse(scope: Scope, words: str) -> _Wanted:
     text, namespace = re.sub(r"[\"'`“”‘’?!,]", "", words).strip().rstrip(".").lower(), ""  # noqa: RUF001
-    if place := _PLACE.search(text):
-        text, namespace = text[: place.start()], place[1]
+    if suffix := _PLACE.search(text):
+        text, namespace = text[: suffix.start()], suffix[1]
     tokens = [each for each in text.split() if each not in _FILLERS] or text.split()[-1:]
     if len(tokens) == 1 and text.split()[-1] in _GENERIC and find_builtin(tokens[0]):
         tokens.append(text.split()[-1])  # `deployment app`
@@ -152,7 +152,7 @@ async def _parse(scope: Scope, words: str) -> _Wanted:
         namespace = word
     if address := re.fullmatch(r"([^.]+)\.([^.]+)\.svc(\..*)?", name):
         name, namespace, kind = address[1], address[2], find_builtin("services")
-    if place and place[1] != namespace:
+    if suffix and suffix[1] != namespace:
         summary = f"“{words.strip()[:80]}” names two namespaces"
         raise UsageError("assistant/ambiguous-name", summary, hint="name the object once, as NAMESPACE/NAME")
     if not name:
@@ -188,9 +188,9 @@ async def list_targets(scope: Scope, resources: Sequence[Resource], namespace: s
 
 async def _list_visible(scope: Scope, kind: Resource | str, namespace: str, **options: Any) -> list[Object]:
     """List the objects in `namespace`. Without a namespace, list all namespaces, or else the user's own namespace."""
-    for place in [namespace] if namespace else [EVERYWHERE, scope.namespace or scope.client.namespace]:
+    for candidate in [namespace] if namespace else [EVERYWHERE, scope.namespace or scope.client.namespace]:
         try:
-            return [item async for page in scope.client.pages(kind, place, limit=0, **options) for item in page.items]
+            return [item async for page in scope.client.pages(kind, candidate, limit=0, **options) for item in page.items]
         except ApiError as error:
             if error.status not in (403, 404):
                 raise
@@ -218,12 +218,14 @@ def _find_near(words: str, wanted: _Wanted, known: Sequence[Target], *, is_bound
     if near:
         return near
     similar = [each for each in known if each.name == wanted.name] or [each for score, each in rated if score > 0.5]
-    place = f"--namespace {wanted.namespace}" if any(x.namespace == wanted.namespace != "" for x in known) else "--all-namespaces"
+    namespace_flag = (
+        f"--namespace {wanted.namespace}" if any(x.namespace == wanted.namespace != "" for x in known) else "--all-namespaces"
+    )
     raise UsageError(
         "assistant/unknown-name",
         f"“{words.strip()[:80]}” not found among the objects that you may list",
         detail="similar: " + ", ".join(map(str, similar[:_MOST_LISTED])) if similar else "",
-        hint=f"sloth kube get {wanted.kind.plural if wanted.kind else 'deployments'} {place}",
+        hint=f"sloth kube get {wanted.kind.plural if wanted.kind else 'deployments'} {namespace_flag}",
     )
 
 

@@ -37,16 +37,16 @@ async def look(scope: Scope, kind: str, namespace: str = "", *, labels: str = ""
     `wide`: with labels, and with nodes, addresses, selectors and images where the kind has them.
     """
     resource = await scope.client.resource(kind)
-    place, select = namespace or scope.namespace or EVERYWHERE, Select(labels, fields)
+    list_namespace, select = namespace or scope.namespace or EVERYWHERE, Select(labels, fields)
     try:
-        page = await scope.client.page(resource, place, select=select, limit=MOST_ROWS, accept=TABLE)
+        page = await scope.client.page(resource, list_namespace, select=select, limit=MOST_ROWS, accept=TABLE)
     except ApiError as error:
         if error.status != 403 or namespace or not resource.namespaced:
             raise
-        place = scope.client.namespace
-        page = await scope.client.page(resource, place, select=select, limit=MOST_ROWS, accept=TABLE)
-    heads, rows = _read_table(page.document, namespaces=resource.namespaced and place == EVERYWHERE, wide=wide)
-    where = f" in namespace {place}" if resource.namespaced and place != EVERYWHERE else ""
+        list_namespace = scope.client.namespace
+        page = await scope.client.page(resource, list_namespace, select=select, limit=MOST_ROWS, accept=TABLE)
+    heads, rows = _read_table(page.document, namespaces=resource.namespaced and list_namespace == EVERYWHERE, wide=wide)
+    where = f" in namespace {list_namespace}" if resource.namespaced and list_namespace != EVERYWHERE else ""
     text = aligned([heads, *rows]) if rows else cell(f"No {resource.plural} found{where}.")
     if not rows and namespace == "all":
         text += " For all namespaces, name none."
@@ -120,9 +120,9 @@ async def events(
     scope: Scope, namespace: str = "", *, kind: str = "", name: str = "", warnings: bool = False, since: float | None = None
 ) -> Answer:
     """Return the latest events of an object, a namespace, or all namespaces. `since` is in seconds."""
-    place = namespace or scope.namespace or EVERYWHERE
-    found = await scope.client.events(place, kind=kind, name=name, types=["Warning"] if warnings else ())
-    everywhere, now = place == EVERYWHERE and not name, datetime.now(UTC)
+    event_namespace = namespace or scope.namespace or EVERYWHERE
+    found = await scope.client.events(event_namespace, kind=kind, name=name, types=["Warning"] if warnings else ())
+    everywhere, now = event_namespace == EVERYWHERE and not name, datetime.now(UTC)
     if since is not None:
         found = [event for event in found if (now - (when(event_rows.last_seen(event)) or now)).total_seconds() <= since]
     heads = [*(["NAMESPACE"] if everywhere else []), *event_rows.HEAD]

@@ -59,13 +59,13 @@ def place_of(options: Options, spec: ClusterSpec) -> Place:
 
     root, backup = data_dir(options.state_dir), spec.backup
     if backup.to:
-        place = place_at(_address(backup), _credentials(backup.access_key, backup.secret_key))
+        location = place_at(_address(backup), _credentials(backup.access_key, backup.secret_key))
     else:
-        place = FolderPlace(root / "backups" / spec.name, own=True)
-    if isinstance(place, BucketPlace):
-        place.warn = options.user.warn
-    place.seen = Seen(locate_seen(root, spec.name, place.address), saves=options.dry_run is None)
-    return place
+        location = FolderPlace(root / "backups" / spec.name, own=True)
+    if isinstance(location, BucketPlace):
+        location.warn = options.user.warn
+    location.seen = Seen(locate_seen(root, spec.name, location.address), saves=options.dry_run is None)
+    return location
 
 
 def _address(backup: BackupSpec) -> StateUrl:
@@ -90,47 +90,47 @@ def _credentials(access_key: Mapping[str, Any], secret_key: Mapping[str, Any]) -
     }
 
 
-def require_mounted(place: Place, cluster: str, record: Record) -> None:
+def require_mounted(location: Place, cluster: str, record: Record) -> None:
     """Raise StateError `backup/not-mounted` if a folder that had backups is now an empty mount point."""
     from sloth.backup.places import FolderPlace
 
-    if not isinstance(place, FolderPlace) or place.own or place.read(MARK):
+    if not isinstance(location, FolderPlace) or location.own or location.read(MARK):
         return
     used = place_used(record)
-    if not used and record.backup.get("last") and not backups_in(place.names(), cluster):
+    if not used and record.backup.get("last") and not backups_in(location.names(), cluster):
         # By a version of sloth that left no mark: the spec of the last `up` tells where.
         used = ((record.document.get("spec") or {}).get("backup") or {}).get("to", "")
-    if used == place.address:
+    if used == location.address:
         raise StateError(
             "backup/not-mounted",
-            f"{place.folder} does not contain the backups of {cluster}: its disk is not mounted",
-            detail=f"to use another disk from now on: touch {place.folder / MARK}",
-            where=place.address,
-            hint=f"mount {place.folder}",
+            f"{location.folder} does not contain the backups of {cluster}: its disk is not mounted",
+            detail=f"to use another disk from now on: touch {location.folder / MARK}",
+            where=location.address,
+            hint=f"mount {location.folder}",
         )
 
 
-def mark(place: Place) -> None:
+def mark(location: Place) -> None:
     """Write the marker file that shows that a directory contains backups."""
     from sloth.backup.places import FolderPlace
 
-    if isinstance(place, FolderPlace) and not place.read(MARK):
-        place.write(MARK, b"Backups of sloth are here. Without this file none are brought here any more.\n")
+    if isinstance(location, FolderPlace) and not location.read(MARK):
+        location.write(MARK, b"Backups of sloth are here. Without this file none are brought here any more.\n")
 
 
-def mark_mounted(place: Place, cluster: str, record: Record) -> None:
+def mark_mounted(location: Place, cluster: str, record: Record) -> None:
     """Write the marker file into a backup directory that is mounted here and on the nodes.
 
     A missing directory is created only directly below a mount point. Raises StateError.
     """
     from sloth.backup.places import FolderPlace
 
-    if not isinstance(place, FolderPlace):
+    if not isinstance(location, FolderPlace):
         return
-    parent = place.folder.parent
-    if place.folder.is_dir() or (parent != parent.parent and parent.is_mount()):
-        require_mounted(place, cluster, record)
-        mark(place)
+    parent = location.folder.parent
+    if location.folder.is_dir() or (parent != parent.parent and parent.is_mount()):
+        require_mounted(location, cluster, record)
+        mark(location)
 
 
 def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
@@ -138,16 +138,22 @@ def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
     return read_catalogue(place, cluster, record)[0]
 
 
-def read_catalogue(place: Place, cluster: str, record: Record) -> tuple[list[Row], Lineages]:
+def read_catalogue(location: Place, cluster: str, record: Record) -> tuple[list[Row], Lineages]:
     """Return all backups of the cluster, newest first, and the restore lineages against which they were checked."""
-    require_mounted(place, cluster, record)
-    files = place.sizes()
-    lineages = read_lineages(place, cluster, record, files)
-    return [read_row(place, name, keyring(record), files, lineages) for name in manifests_in(files, cluster)], lineages
+    require_mounted(location, cluster, record)
+    files = location.sizes()
+    lineages = read_lineages(location, cluster, record, files)
+    return [read_row(location, name, keyring(record), files, lineages) for name in manifests_in(files, cluster)], lineages
 
 
 def search_catalogue(
-    place: Place, cluster: str, record: Record, *, named: str = "", follows: bool = False, files: Mapping[str, int] | None = None
+    location: Place,
+    cluster: str,
+    record: Record,
+    *,
+    named: str = "",
+    follows: bool = False,
+    files: Mapping[str, int] | None = None,
 ) -> Search:
     """Read only the backups that are needed to determine the newest backup, and the `named` backup. Raises StateError.
 
@@ -155,12 +161,12 @@ def search_catalogue(
     """
     from sloth.backup.search import Search
 
-    require_mounted(place, cluster, record)
-    files = place.sizes() if files is None else files
+    require_mounted(location, cluster, record)
+    files = location.sizes() if files is None else files
     is_followed = follows and named + MANIFEST in files
-    chosen = read_row(place, named, keyring(record), files).contents if is_followed else None
-    lineages = read_lineages(place, cluster, record, files, chosen.lineage if chosen else None)
-    return Search(place, cluster, record, files, lineages).begin(named)
+    chosen = read_row(location, named, keyring(record), files).contents if is_followed else None
+    lineages = read_lineages(location, cluster, record, files, chosen.lineage if chosen else None)
+    return Search(location, cluster, record, files, lineages).begin(named)
 
 
 def sort_newest_first(rows: Collection[Row]) -> list[Row]:
@@ -185,13 +191,13 @@ def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, f
     if not keyring(record):
         return ""
     try:
-        place = place_of(options, spec)
-        count = len(backups_in(place.names(), spec.name))
+        location = place_of(options, spec)
+        count = len(backups_in(location.names(), spec.name))
         if not count and not forget and not has_backups(record):
             return ""  # an export has made the key
         if not count:
-            return f"Its backup key {'is deleted' if forget else 'stays in the state'}; no backup was found at {place.address}"
-        what = f"{pluralize(count, 'backup')} at {place.address}"
+            return f"Its backup key {'is deleted' if forget else 'stays in the state'}; no backup was found at {location.address}"
+        what = f"{pluralize(count, 'backup')} at {location.address}"
     except SlothError as error:
         what = f"backups at {spec.backup.to}, which cannot be reached now ({error.summary})"
     if forget:
@@ -199,19 +205,19 @@ def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, f
     return f"Its backups stay, and the state of {spec.name} keeps their key for `sloth backup restore`: {what}"
 
 
-def find_row(place: Place, cluster: str, record: Record, name: str) -> Row:
+def find_row(location: Place, cluster: str, record: Record, name: str) -> Row:
     """Return the backup called `name`, or else the newest backup, whether usable or not. Raises SlothError."""
-    require_mounted(place, cluster, record)
-    files = place.sizes()
+    require_mounted(location, cluster, record)
+    files = location.sizes()
     names = manifests_in(files, cluster)
     if not names or (name and name not in names):
-        raise _unknown(place, name or f"of {cluster}", names)
+        raise _unknown(location, name or f"of {cluster}", names)
     if name:
-        lineages = read_lineages(place, cluster, record, files)
-        return replace(read_row(place, name, keyring(record), files, lineages), is_named=True)
+        lineages = read_lineages(location, cluster, record, files)
+        return replace(read_row(location, name, keyring(record), files, lineages), is_named=True)
     foreign: list[Row] = []
-    search = search_catalogue(place, cluster, record, files=files)
-    require_unambiguous(search.rows, search.lineages, place)
+    search = search_catalogue(location, cluster, record, files=files)
+    require_unambiguous(search.rows, search.lineages, location)
     for row in sort_newest_first(search.rows):
         if row.lacks_key:
             foreign.append(row)
@@ -219,45 +225,45 @@ def find_row(place: Place, cluster: str, record: Record, name: str) -> Row:
             return row
     if foreign:
         return foreign[0]  # its problem says which key is missing
-    raise _unknown(place, f"of the restored {cluster}", names)
+    raise _unknown(location, f"of the restored {cluster}", names)
 
 
-def _unknown(place: Place, name: str, names: Sequence[str]) -> UsageError:
+def _unknown(location: Place, name: str, names: Sequence[str]) -> UsageError:
     return UsageError(
         "backup/unknown",
-        f"backup {name} not found at {place.address}",
+        f"backup {name} not found at {location.address}",
         detail="\n".join(names[:10]) or "there are no backups",
         hint="sloth backup list",
     )
 
 
-def choose(place: Place, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
+def choose(location: Place, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
     """Return the backup called `name`, or else the newest usable backup. Raises KubernetesError, StateError or UsageError.
 
     With `certain`, also refuses to choose if times and contents disagree about the newest, or if this record may be outdated.
     """
-    search = search_catalogue(place, cluster, record, named=name)
+    search = search_catalogue(location, cluster, record, named=name)
     # Any backup may have a later revision than the newest.
     rows, lineages = search.read_all() if certain and not name else search.rows, search.lineages
     if not name:
-        require_unambiguous(rows, lineages, place, restoring=certain)
+        require_unambiguous(rows, lineages, location, restoring=certain)
     named = next((row for row in rows if row.name == name), None)
     if name and not named:
-        raise _unknown(place, name, search.names)
+        raise _unknown(location, name, search.names)
     if named and named.unread:
         raise named.unread.as_error("")
-    if named and named.contents and place.size(name + ARCHIVE) == named.contents.archive_size:
+    if named and named.contents and location.size(name + ARCHIVE) == named.contents.archive_size:
         return named.contents  # despite a note of damage: the file may have been repaired, and is checked when it is opened
     if named and named.problem:
-        read_trusted_manifest(place, name, keyring(record))  # it may know better what is wrong
-        raise KubernetesError("backup/damaged", named.problem, where=place.address, hint="sloth backup list")
+        read_trusted_manifest(location, name, keyring(record))  # it may know better what is wrong
+        raise KubernetesError("backup/damaged", named.problem, where=location.address, hint="sloth backup list")
     usable = [row.manifest for row in rows if row.manifest and (name == row.name or not (name or row.superseded))]
     if not usable:
         refuse_unread(None, rows, record, with_volumes=False)
-        elsewhere = other_place(record, place.address)
+        elsewhere = other_place(record, location.address)
         raise KubernetesError(
             "backup/none",
-            f"no usable backup of {cluster} at {place.address}",
+            f"no usable backup of {cluster} at {location.address}",
             detail="\n".join(f"{row.name}: {row.problem or row.superseded}" for row in rows[:10]),
             hint=f"set spec.backup.to to {elsewhere}, where the last backup was stored" if elsewhere else "sloth backup create",
         )
@@ -291,23 +297,23 @@ def check_compatible(manifest: Manifest, distribution: str, version: str) -> Non
         )
 
 
-def mark_verified(place: Place, manifest: Manifest, at: int, seconds: float) -> None:
+def mark_verified(location: Place, manifest: Manifest, at: int, seconds: float) -> None:
     """Record next to the backup that it was verified."""
     note = {"name": manifest.name, "at": at, "seconds": round(seconds, 1), **manifest.content}
-    place.write(manifest.name + VERIFIED, json.dumps(note).encode() + b"\n")
+    location.write(manifest.name + VERIFIED, json.dumps(note).encode() + b"\n")
 
 
-def remove(place: Place, *names: str) -> None:
+def remove(location: Place, *names: str) -> None:
     """Delete backups in the given order. Each manifest is deleted first, so that no incomplete backup is ever listed."""
     if not names:
         return
     volumes = defaultdict(list)
-    for file in place.names():
+    for file in location.names():
         volumes[backup_of_volume(file)].append(file)
     for name in names:
         for file in (*(name + suffix for suffix in (MANIFEST, VERIFIED, DAMAGED, ARCHIVE)), *volumes[name]):
-            place.delete(file)
-        unpin(place, name, volumes[name])
+            location.delete(file)
+        unpin(location, name, volumes[name])
 
 
 def remove_unfinished(place: Place, cluster: str, *, scheduled: bool = False) -> None:

@@ -36,33 +36,33 @@ class Stored:
     is_sealed: bool = False
 
 
-def read_inventory(place: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> Stored:
+def read_inventory(location: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> Stored:
     """Read the inventory file, and add its pins and restore notes to the backup location's `seen` data. Raises StateError."""
     file = cluster + SUFFIX
-    stored = _parse(place.read(file), file, ring) if file in files else Stored()
+    stored = _parse(location.read(file), file, ring) if file in files else Stored()
     inherited: dict[tuple[Kind, str], str] = {("manifest", name): pin for name, pin in stored.pins.items()}
     inherited.update({("note", name): text for name, text in stored.notes.items()})
     inherited.update({("unchecked", name): digest for name, digest in stored.unchecked.items()})
-    place.seen.inherited = inherited
+    location.seen.inherited = inherited
     return stored
 
 
-def inherit_once(place: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> None:
+def inherit_once(location: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> None:
     """Load what other machines have seen from the inventory, at most once.
 
     A restore continues if the file cannot be read; `status` and `prune` read the file themselves.
     """
-    if place.seen.inherited is None:
-        place.seen.inherited = {}
+    if location.seen.inherited is None:
+        location.seen.inherited = {}
         with suppress(StateError):
-            read_inventory(place, cluster, ring, files)
+            read_inventory(location, cluster, ring, files)
 
 
-def write_inventory(place: Place, cluster: str, keys: Keys, stored: Stored) -> None:
+def write_inventory(location: Place, cluster: str, keys: Keys, stored: Stored) -> None:
     """Seal and write the file. Raises StateError."""
     values = asdict(stored)
     del values["is_sealed"]
-    place.write(cluster + SUFFIX, json.dumps(with_seal(values, cluster + SUFFIX, keys)).encode() + b"\n")
+    location.write(cluster + SUFFIX, json.dumps(with_seal(values, cluster + SUFFIX, keys)).encode() + b"\n")
 
 
 def _parse(text: bytes, file: str, ring: Sequence[Keys]) -> Stored:

@@ -130,13 +130,15 @@ def start_lineage(restore: Restoring, record: Record, earlier: Lineages, backups
     )
 
 
-def read_lineages(place: Place, cluster: str, record: Record, files: Collection[str], following: str | None = None) -> Lineages:
+def read_lineages(
+    location: Place, cluster: str, record: Record, files: Collection[str], following: str | None = None
+) -> Lineages:
     """Read the restore notes among `files`, the notes seen earlier, and the state's own note. Raises StateError.
 
     `following` is the lineage of chosen data. Of the restores onto other machines, only those that led to it count.
     """
     recorded = recorded_lineage(record)
-    notes, doubtful = _read_notes(place, cluster, record, files)
+    notes, doubtful = _read_notes(location, cluster, record, files)
     own = {recorded.id, *recorded.ended} if recorded else set()
     for chosen in (each for each in notes if each.id == following):
         own |= {chosen.id, *chosen.ended}
@@ -161,22 +163,22 @@ def _list_void(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
 
 
 def _read_notes(
-    place: Place, cluster: str, record: Record, files: Collection[str]
+    location: Place, cluster: str, record: Record, files: Collection[str]
 ) -> tuple[list[Lineage], dict[str, Lineage | None]]:
     """Return the trusted restore notes, and the untrusted files with their parsed contents."""
     recorded, ring = recorded_lineage(record), keyring(record)
-    inherit_once(place, cluster, ring, files)
-    remembered = place.seen.list_all("note")
+    inherit_once(location, cluster, ring, files)
+    remembered = location.seen.list_all("note")
     known = [recorded] if recorded else []
     doubtful: dict[str, Lineage | None] = {}
     for file in sorted({*files, *remembered}):
         if not file.endswith(_SUFFIX) or file.rpartition("-")[0] != cluster or (recorded and file == recorded.file):
             continue
-        stored = [place.read(file)] if file in files else []
+        stored = [location.read(file)] if file in files else []
         texts = [*stored, remembered.get(file, "").encode()]
         sealed = next((text for text in texts if _is_sealed(text, file, ring)), b"")
         if sealed:
-            place.seen.put("note", file, sealed.decode(errors="replace"))
+            location.seen.put("note", file, sealed.decode(errors="replace"))
             known.append(_parse(sealed))
         elif stored:
             try:
@@ -189,17 +191,17 @@ def _read_notes(
     return known, {file: each for file, each in doubtful.items() if file not in confirmed}
 
 
-def store_lineage(place: Place, record: Record) -> None:
+def store_lineage(location: Place, record: Record) -> None:
     """Write the note of the state's last restore, unless the backup location already has it. Raises StateError."""
     lineage, ring = recorded_lineage(record), keyring(record)
     if lineage is None or not ring:
         return
-    text = place.read(lineage.file)
+    text = location.read(lineage.file)
     if not _is_sealed(text, lineage.file, ring) or _parse(text) != lineage:
         # The signature shows whose note this is, even to a state that cannot verify the seal.
         text = sign(json.dumps(with_seal(asdict(lineage), lineage.file, ring[0])).encode() + b"\n", ring[0].signing_key)
-        place.write(lineage.file, text)
-    place.seen.put("note", lineage.file, text.decode(errors="replace"))
+        location.write(lineage.file, text)
+    location.seen.put("note", lineage.file, text.decode(errors="replace"))
 
 
 def recorded_lineage(record: Record) -> Lineage | None:

@@ -26,9 +26,9 @@ def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
     if doubt := _doubt_rehearsal(manifests, lineages):
         return doubt
     # Without its note, a restore shows as two lineages that upload in turn.
-    turns = [lineage for lineage, _ in groupby(row.contents.lineage for row in rows if row.contents and not row.superseded)]
-    for position, lineage in enumerate(turns):
-        rest = turns[position + 1 :]
+    sequence = [lineage for lineage, _ in groupby(row.contents.lineage for row in rows if row.contents and not row.superseded)]
+    for position, lineage in enumerate(sequence):
+        rest = sequence[position + 1 :]
         if lineage in rest and not {lineage, *rest[: rest.index(lineage)]} <= lineages.named:
             return "backups of two different clusters alternate, and the note of the restore between them was not found"
     return ""
@@ -43,15 +43,15 @@ def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
     at_home = Lineages([each for each in lineages.known if each.id not in moved], rivals=moved, void=lineages.void)
     stayed = (each.name for each in manifests if each.lineage not in moved and not at_home.is_of_rival(each))
     stale = {each.name for each in manifests if at_home.find_successor(each)}
-    if_rehearsal = next((name for name in stayed if name not in stale), "gone")
+    if_test = next((name for name in stayed if name not in stale), "gone")
     source = last.source or next((each.name for each in manifests if not lineages.find_successor(each)), "gone")
     if_recovery = next((each.name for each in manifests if each.lineage == last.id), source)
-    if if_rehearsal == if_recovery and not any(each.lineage in moved for each in manifests):
+    if if_test == if_recovery and not any(each.lineage in moved for each in manifests):
         return ""
-    return f"a restore onto other machines may have been a test: if so, the newest is {if_rehearsal}, and else {if_recovery}"
+    return f"a restore onto other machines may have been a test: if so, the newest is {if_test}, and else {if_recovery}"
 
 
-def require_unambiguous(rows: Sequence[Row], lineages: Lineages, place: Place, *, restoring: bool = False) -> None:
+def require_unambiguous(rows: Sequence[Row], lineages: Lineages, location: Place, *, restoring: bool = False) -> None:
     """Raise KubernetesError `backup/which` if the newest backup cannot be determined."""
     reason = find_ambiguity(rows, lineages)
     newest = next((row.contents for row in rows if row.contents and not row.is_unvouched), None)
@@ -62,7 +62,7 @@ def require_unambiguous(rows: Sequence[Row], lineages: Lineages, place: Place, *
             "backup/which",
             f"cannot tell which backup is the newest: {reason}",
             detail="name a backup (volumes: --backup NAME)\n`sloth explain backup/which` says how to end the doubt",
-            where=place.address,
+            where=location.address,
             hint="sloth backup list",
         )
 

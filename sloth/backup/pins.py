@@ -22,34 +22,34 @@ def digest_manifest(text: bytes) -> str:
     return hashlib.sha256(text.partition(b"\n")[0] + b"\n").hexdigest()
 
 
-def find_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
+def find_pin(location: Place, name: str, ring: Sequence[Keys]) -> str:
     """Return the pinned digest of a backup, or "". A pin for other keys belongs to another cluster with this name."""
-    digest, _, sealed_for = place.seen.get("manifest", name).partition(" ")
+    digest, _, sealed_for = location.seen.get("manifest", name).partition(" ")
     return digest if digest and any(fingerprint(keys.certificate) == sealed_for for keys in ring) else ""
 
 
-def find_read_pin(place: Place, name: str, ring: Sequence[Keys]) -> str:
+def find_read_pin(location: Place, name: str, ring: Sequence[Keys]) -> str:
     """Return the pinned digest of a backup, or "" if only a node has reported the digest."""
-    was_read = place.seen.get("sound", name + MANIFEST) or ("manifest", name) in (place.seen.inherited or {})
-    return find_pin(place, name, ring) if was_read else ""
+    was_read = location.seen.get("sound", name + MANIFEST) or ("manifest", name) in (location.seen.inherited or {})
+    return find_pin(location, name, ring) if was_read else ""
 
 
-def pin(place: Place, manifest: Manifest, text: bytes) -> None:
+def pin(location: Place, manifest: Manifest, text: bytes) -> None:
     """Remember a trusted manifest as it is stored."""
-    place.seen.put("manifest", manifest.name, f"{digest_manifest(text)} {manifest.sealed_for}")
-    place.seen.put("sound", manifest.name + MANIFEST, place.version(manifest.name + MANIFEST))
+    location.seen.put("manifest", manifest.name, f"{digest_manifest(text)} {manifest.sealed_for}")
+    location.seen.put("sound", manifest.name + MANIFEST, location.version(manifest.name + MANIFEST))
 
 
-def unpin(place: Place, name: str, volumes: Iterable[str]) -> None:
+def unpin(location: Place, name: str, volumes: Iterable[str]) -> None:
     """Forget a deleted backup, with the files of its volumes."""
-    place.seen.put("manifest", name, "")
-    place.seen.put("untouched", name, "")
-    place.seen.put("unchecked", name, "")
+    location.seen.put("manifest", name, "")
+    location.seen.put("untouched", name, "")
+    location.seen.put("unchecked", name, "")
     for file in (name + MANIFEST, name + ARCHIVE, *volumes):
-        place.seen.put("sound", file, "")
+        location.seen.put("sound", file, "")
 
 
-def pin_sent(place: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:
+def pin_sent(location: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:
     """Pin the `NAME:DIGEST` entries that nodes report.
 
     A report never changes an existing pin, or else one node could make every backup unusable.
@@ -57,14 +57,14 @@ def pin_sent(place: Place, sent: Iterable[str], ring: Sequence[Keys]) -> None:
     for name, _, digest in (word.partition(":") for word in sent):
         if not ring or not digest or not cluster_of(name):
             continue
-        place.seen.reported.setdefault(name, set()).add(digest)
-        if not find_pin(place, name, ring):
-            place.seen.put("manifest", name, f"{digest} {fingerprint(ring[0].certificate)}")
+        location.seen.reported.setdefault(name, set()).add(digest)
+        if not find_pin(location, name, ring):
+            location.seen.put("manifest", name, f"{digest} {fingerprint(ring[0].certificate)}")
 
 
-def is_replaced(place: Place, name: str, text: bytes, ring: Sequence[Keys]) -> bool:
+def is_replaced(location: Place, name: str, text: bytes, ring: Sequence[Keys]) -> bool:
     """Return whether a manifest differs from the manifest that sloth saw earlier, or that a node reported."""
-    expected = {find_pin(place, name, ring), *place.seen.reported.get(name, ())} - {""}
+    expected = {find_pin(location, name, ring), *location.seen.reported.get(name, ())} - {""}
     return bool(text and expected - {digest_manifest(text)})
 
 
@@ -85,37 +85,37 @@ def name_part(copy: VolumeCopy, part: VolumeCopy) -> str:
     )
 
 
-def find_replaced_files(place: Place, manifest: Manifest, files: Mapping[str, int]) -> dict[str, str]:
+def find_replaced_files(location: Place, manifest: Manifest, files: Mapping[str, int]) -> dict[str, str]:
     """Map the files that were written again, and no longer fit the manifest, to that problem. Raises StateError."""
     found = {}
     for file, size, sha256, title in list_files(manifest):
         if file not in files:
             continue
-        version = place.version(file)
-        may_fit = files[file] == size and place.seen.get("unsound", file) != version
-        if not _has_changed(place, file) or (may_fit and digest_file(place, file) == sha256):
-            place.seen.put("sound", file, version)
+        version = location.version(file)
+        may_fit = files[file] == size and location.seen.get("unsound", file) != version
+        if not _has_changed(location, file) or (may_fit and digest_file(location, file) == sha256):
+            location.seen.put("sound", file, version)
         else:
-            place.seen.put("unsound", file, version)
+            location.seen.put("unsound", file, version)
             found[file] = f"{title} was replaced, and does not match its manifest"
     return found
 
 
-def list_suspects(place: Place, names: Collection[str], files: Collection[str], ring: Sequence[Keys]) -> set[str]:
+def list_suspects(location: Place, names: Collection[str], files: Collection[str], ring: Sequence[Keys]) -> set[str]:
     """List the backups that may have been replaced, without reading any."""
-    changed = {backup_of_volume(file) or file.partition(".")[0] for file in files if _has_changed(place, file)}
-    disputed = {name for name, digests in place.seen.reported.items() if digests != {find_pin(place, name, ring)}}
+    changed = {backup_of_volume(file) or file.partition(".")[0] for file in files if _has_changed(location, file)}
+    disputed = {name for name, digests in location.seen.reported.items() if digests != {find_pin(location, name, ring)}}
     return (changed | disputed).intersection(names)
 
 
-def _has_changed(place: Place, file: str) -> bool:
-    known = place.seen.get("sound", file)
-    return bool(known) and known != place.version(file)
+def _has_changed(location: Place, file: str) -> bool:
+    known = location.seen.get("sound", file)
+    return bool(known) and known != location.version(file)
 
 
-def digest_file(place: Place, file: str, version: str = "") -> str:
+def digest_file(location: Place, file: str, version: str = "") -> str:
     """Download a file, and return its SHA-256. Raises StateError."""
     digest = hashlib.sha256()
-    for piece in place.pieces(file, version):
+    for piece in location.pieces(file, version):
         digest.update(piece)
     return digest.hexdigest()

@@ -103,10 +103,14 @@ def _spread_key(secret: Object, client: Client) -> None:
     is_shared = meta["name"] == _GATEWAY_SECRET and meta["namespace"] == _find_gateway_namespace(client)
     for kind in _HOLDERS:
         for item in client.list(kind, "*" if is_shared else meta["namespace"], labels=PROJECT_LABEL):
-            place = item["metadata"]
-            parts = {"data": item.get("data"), "spec": item.get("spec"), "metadata": {"annotations": place.get("annotations")}}
+            item_meta = item["metadata"]
+            parts = {
+                "data": item.get("data"),
+                "spec": item.get("spec"),
+                "metadata": {"annotations": item_meta.get("annotations")},
+            }
             if changes := [*_list_changes(parts, texts), *_list_checksum_changes(kind, item, client)]:
-                client.patch(kind, place["name"], changes, place["namespace"], how="json")
+                client.patch(kind, item_meta["name"], changes, item_meta["namespace"], how="json")
     client.patch("secrets", meta["name"], {"metadata": {"annotations": {_REPLACES: None}}}, meta["namespace"])
 
 

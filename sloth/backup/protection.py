@@ -37,10 +37,10 @@ def describe_open_bucket(backup: BackupSpec, state: str | None = None) -> tuple[
     return summary, "sloth backup schedule --enable-versioning"
 
 
-def list_risks(place: Place, backup: BackupSpec, state: str) -> list[str]:
+def list_risks(location: Place, backup: BackupSpec, state: str) -> list[str]:
     """List the warnings to show before the nodes receive the bucket's access key."""
     risks = [] if backup.node_access_key else [f"{SHARED_KEY}: {EXPLAIN}"]
-    versioning = place.versioning if isinstance(place, BucketPlace) else None
+    versioning = location.versioning if isinstance(location, BucketPlace) else None
     # At AWS the key's policy is enough, which only the probe of the nodes can tell.
     if versioning is None or "endpoint" not in parse_url(backup.to).params:
         return risks
@@ -54,20 +54,20 @@ def list_risks(place: Place, backup: BackupSpec, state: str) -> list[str]:
     return risks
 
 
-def enable_versioning(place: Place, state: str = "") -> None:
+def enable_versioning(location: Place, state: str = "") -> None:
     """Enable versioning for the backup location's whole bucket, unless that endangers the `state`.
 
     Raises UsageError or StateError.
     """
-    if not isinstance(place, BucketPlace) or place.versioning is None:
-        summary = f"{place.address} is no S3 bucket, so sloth cannot turn on its versioning"
+    if not isinstance(location, BucketPlace) or location.versioning is None:
+        summary = f"{location.address} is no S3 bucket, so sloth cannot turn on its versioning"
         raise UsageError("backup/schedule-place", summary, where="spec.backup.to", hint="sloth explain spec.backup.to")
-    if _may_lock_state_out(place.url, state or os.environ.get("SLOTH_STATE", "")) and not place.versioning.is_enabled():
+    if _may_lock_state_out(location.url, state or os.environ.get("SLOTH_STATE", "")) and not location.versioning.is_enabled():
         raise UsageError(
             "backup/bucket-has-state",
-            f"bucket {place.url.bucket} also holds the state, which versioning can lock out",
+            f"bucket {location.url.bucket} also holds the state, which versioning can lock out",
             detail="stores such as Ceph refuse conditional writes in a versioned bucket; give the backups a bucket of their own",
             where="spec.backup.to",
             hint="sloth explain backup/bucket-has-state",
         )
-    place.versioning.enable()
+    location.versioning.enable()

@@ -154,11 +154,11 @@ def _keep_scheduled_runs(rows: Sequence[Row], policy: Mapping[str, int], schedul
     return spared
 
 
-def find_damage(place: Place, file: StoredFile, record: Record) -> str:
+def find_damage(location: Place, file: StoredFile, record: Record) -> str:
     """Verify a backup file on this machine without storing it. Return the problem, or "". Raises StateError."""
     key = require_private_key(keyring(record), file.manifest.sealed_for, f"read {file.title}")
     try:
-        check_pieces(place.pieces(file.name), sha256=file.sha256, key=key, title=file.title)
+        check_pieces(location.pieces(file.name), sha256=file.sha256, key=key, title=file.title)
     except Damage as damage:
         return damage.summary
     return ""

@@ -112,10 +112,10 @@ def read_recent(
 
     def read() -> None:
         try:
-            place = place_of(options, spec)
+            location = place_of(options, spec)
             if is_on_control_plane(spec):
-                place = ControlPlanePlace(place, lambda: listings, download=lambda _node, _path: iter(()))  # only lists
-            result.set_result(_read_into(rows, place, spec, record, set(volumes), sent=sent))
+                location = ControlPlanePlace(location, lambda: listings, download=lambda _node, _path: iter(()))  # only lists
+            result.set_result(_read_into(rows, location, spec, record, set(volumes), sent=sent))
         except SlothError as error:
             result.set_result(Recent(problem=error.summary))
         except Exception as error:
@@ -149,18 +149,18 @@ def summarize(record: Record, recent: Recent, now: float) -> dict[str, Any] | No
 
 
 def _read_into(
-    read: list[Row], place: Place, spec: ClusterSpec, record: Record, volumes: set[str], *, sent: Sequence[str]
+    read: list[Row], location: Place, spec: ClusterSpec, record: Record, volumes: set[str], *, sent: Sequence[str]
 ) -> Recent:
     """Read the recent backups from the backup location, and append each to `read` to show progress. Raises SlothError."""
-    require_mounted(place, spec.name, record)
-    files = place.sizes()
+    require_mounted(location, spec.name, record)
+    files = location.sizes()
     names = manifests_in(files, spec.name)
     ahead = dated_in_future({name: taken_at(name) for name in names}, time.time())
     with_copies = Counter(map(backup_of_volume, files))
-    lineages = read_lineages(place, spec.name, record, files)
+    lineages = read_lineages(location, spec.name, record, files)
     sent = sent if spec.backup.to and installed_schedule(record)[1] == spec.backup.to else ()
-    pin_sent(place, sent, keyring(record))
-    inventory = Inventory(place, record, policy_of(spec.backup.keep), sent)
+    pin_sent(location, sent, keyring(record))
+    inventory = Inventory(location, record, policy_of(spec.backup.keep), sent)
     noted = inventory.list_noted(volumes)
     lacks_whole, lacks_volumes = True, True
     counts: set[int] = set()  # of the copies in complete backups that lack `volumes`: another with as many has the same claims
@@ -169,7 +169,7 @@ def _read_into(
         may_be_superseded = bool(lineages.known or lineages.rivals) and position < _ALTERNATING
         may_have_more = volumes and (position < _NEWEST or name in noted or with_copies[name] not in counts)
         if lacks_whole or may_be_superseded or (may_have_volumes and (lacks_volumes or may_have_more)):
-            row = read_row(place, name, keyring(record), files, lineages)
+            row = read_row(location, name, keyring(record), files, lineages)
             read.append(row)
             if not row.superseded and not row.lacks_key:
                 lacks_whole = lacks_whole and row.state != "whole"
@@ -179,11 +179,11 @@ def _read_into(
                     counts.add(with_copies[name])
     own = [row for row in read if not row.lacks_key]
     foreign = [row.name for row in read if row.lacks_key]
-    _read_unchecked(read, place, record, files, lineages)
+    _read_unchecked(read, location, record, files, lineages)
     return Recent(
         rows=[row for row in own if not row.superseded],
-        problem=f"no backup was found at {place.address}" if not own and place_used(record) != place.address else "",
-        address=place.address,
+        problem=f"no backup was found at {location.address}" if not own and place_used(record) != location.address else "",
+        address=location.address,
         is_elsewhere=bool(spec.backup.to) and parse_url(spec.backup.to).is_elsewhere(),
         is_empty=not own,
         foreign=foreign,
@@ -193,36 +193,36 @@ def _read_into(
         ambiguity=find_ambiguity(sorted(read, key=lambda row: -row.taken), lineages),
         superseded=next((row for row in own if row.superseded), None),
         stored=sum(size for file, size in files.items() if cluster_of(file.partition(".")[0]) == spec.name),
-        room=_measure_room(place),
-        wal_chains=_read_wal_chains(place, [row for row in own if not row.superseded]),
+        room=_measure_room(location),
+        wal_chains=_read_wal_chains(location, [row for row in own if not row.superseded]),
         prunable=inventory.estimate_prunable(policy_of(spec.backup.keep)),
     )
 
 
-def _read_unchecked(read: list[Row], place: Place, record: Record, files: Mapping[str, int], lineages: Lineages) -> None:
+def _read_unchecked(read: list[Row], location: Place, record: Record, files: Mapping[str, int], lineages: Lineages) -> None:
     """Add to `read` the backups whose files have changed, and the newest backups that this machine has never read."""
     done = {row.name for row in read}
     names = [name for name in manifests_in(files, record.cluster) if name not in done]
-    unseen = [name for name in names if not place.seen.get("sound", name + MANIFEST)][:_NEWEST]
-    for name in sorted({*unseen, *list_suspects(place, names, files, keyring(record))}):
-        read.append(read_row(place, name, keyring(record), files, lineages))
+    unseen = [name for name in names if not location.seen.get("sound", name + MANIFEST)][:_NEWEST]
+    for name in sorted({*unseen, *list_suspects(location, names, files, keyring(record))}):
+        read.append(read_row(location, name, keyring(record), files, lineages))
 
 
-def _read_wal_chains(place: Place, rows: Sequence[Row]) -> dict[str, Chain]:
+def _read_wal_chains(location: Place, rows: Sequence[Row]) -> dict[str, Chain]:
     newest = {stored.copy.volume: stored.copy for stored in reversed(good_copies(rows))}
     bases = [copy for copy in newest.values() if copy.log]
     if not bases:
         return {}
     from sloth.backup.wal.batches import read_chain  # most clusters have no database
 
-    return {base.volume: read_chain(place, base, None) for base in bases}
+    return {base.volume: read_chain(location, base, None) for base in bases}
 
 
-def _measure_room(place: Place) -> Room | None:
-    if not isinstance(place, FolderPlace):
+def _measure_room(location: Place) -> Room | None:
+    if not isinstance(location, FolderPlace):
         return None
     try:
-        usage = shutil.disk_usage(place.folder)
+        usage = shutil.disk_usage(location.folder)
     except OSError:
         return None
     return Room(usage.free, usage.total) if usage.total else None  # some FUSE mounts tell no size

@@ -21,16 +21,16 @@ from sloth.model.missed import BACKUP_KEY, with_missed
 from sloth.model.record import Record
 
 
-def list_trusted(place: Place, record: Record) -> set[str]:
+def list_trusted(location: Place, record: Record) -> set[str]:
     """List the digests of the manifests, and the seals of the other files, that are currently trusted. Raises SlothError."""
-    rows = catalogue(place, record.cluster, record)
+    rows = catalogue(location, record.cluster, record)
     if problem := describe_newer_key(rows):  # this record cannot tell what its key has signed since
-        raise KubernetesError("backup/key-replaced", problem, where=place.address, hint="sloth explain backup/key-replaced")
+        raise KubernetesError("backup/key-replaced", problem, where=location.address, hint="sloth explain backup/key-replaced")
     for row in rows:
         if row.unread and row.contents is None:
             raise row.unread.as_error("the new key could not vouch for this backup, so the key was not replaced")
-    texts = {file: text.encode() for file, text in place.seen.list_all("note").items()}
-    texts[record.cluster + SUFFIX] = place.read(record.cluster + SUFFIX)
+    texts = {file: text.encode() for file, text in location.seen.list_all("note").items()}
+    texts[record.cluster + SUFFIX] = location.read(record.cluster + SUFFIX)
     seals = {read_seal(text, file, keyring(record)) for file, text in texts.items()}
     digests = {row.digest for row in rows if not row.is_unvouched}
     return (seals | digests) - {""}

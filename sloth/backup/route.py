@@ -32,20 +32,20 @@ class Route:
 
 
 @contextmanager
-def offer_route(spec: ClusterSpec, record: Record, place: Place) -> Iterator[Route]:
+def offer_route(spec: ClusterSpec, record: Record, location: Place) -> Iterator[Route]:
     """Yield the upload route, which a node can test until the block ends. Raises StateError."""
-    mark(place)
+    mark(location)
     route = _find_route(spec, record)
     if route.sending is None or not spec.backup.to.startswith("file:"):
         yield route
         return
     # A node may have another disk at that path.
     probe = f"{MARK}.{secrets.token_hex(8)}"
-    place.write(probe, b"")
+    location.write(probe, b"")
     try:
         yield Route(route.sending, probe)
     finally:
-        place.delete(probe)
+        location.delete(probe)
 
 
 def check_route(route: Route) -> Script[str]:

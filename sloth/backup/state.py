@@ -219,7 +219,7 @@ def describe_fuller_copy(chosen: StoredCopy, rows: Iterable[Row], *, of_former: 
 
 
 def read_row(
-    place: Place,
+    location: Place,
     name: str,
     keys: Sequence[Keys],
     files: Mapping[str, int],
@@ -231,25 +231,25 @@ def read_row(
 
     Unless it `probes`, files that cannot be read go unnoticed.
     """
-    inherit_once(place, cluster_of(name), keys, files)
+    inherit_once(location, cluster_of(name), keys, files)
     try:
-        earlier = choose_originals(place, name, keys, files)
+        earlier = choose_originals(location, name, keys, files)
         files = _with_sizes(files, earlier)
-        text = _read_manifest(place, name) if keys else b""
-        if is_replaced(place, name, text, keys):
+        text = _read_manifest(location, name) if keys else b""
+        if is_replaced(location, name, text, keys):
             problem = f"the manifest of {name} was replaced after it was stored"
             return Row(name, taken_at(name), problem=problem, is_replaced=True, size=_add_sizes(name, files))
-        manifest = check_manifest(text, name, keys, place.address)
-        if place.seen.lacks_versions and not find_read_pin(place, name, keys):
-            place.seen.put("unchecked", name, digest_manifest(text))
-        pin(place, manifest, text)
-        earlier |= _choose_original_bases(place, manifest, keys, files)
+        manifest = check_manifest(text, name, keys, location.address)
+        if location.seen.lacks_versions and not find_read_pin(location, name, keys):
+            location.seen.put("unchecked", name, digest_manifest(text))
+        pin(location, manifest, text)
+        earlier |= _choose_original_bases(location, manifest, keys, files)
         files = _with_sizes(files, earlier)
-        unread = find_unread(place, manifest, files) if probes else []
+        unread = find_unread(location, manifest, files) if probes else []
         skipped = {each.file for each in unread}
         readable = {file: files[file] for file, *_ in list_files(manifest) if file in files and file not in skipped}
-        replaced = find_replaced_files(place, manifest, readable)
-        row = judge(place, manifest, files, replaced, unread)
+        replaced = find_replaced_files(location, manifest, readable)
+        row = judge(location, manifest, files, replaced, unread)
     except KubernetesError as error:
         if error.code == "backup/too-new":
             return _describe_unread(name, Unread(name + MANIFEST, "a newer sloth has written it", error.hint), files)
@@ -259,26 +259,26 @@ def read_row(
     except StateError as error:
         if error.code == "backup/versioning":  # else a restore would pass over this backup
             raise
-        place.sizes()
+        location.sizes()
         return _describe_unread(name, explain_unread(name + MANIFEST, error), files)
     notes = tuple(f"{file} was replaced; sloth reads its version {version.id}" for file, version in earlier.items())
     row = replace(row, is_replaced=bool(replaced or earlier), earlier_versions=notes)
     return mark_superseded(mark_author(row, text, keys), lineages or Lineages())
 
 
-def _read_manifest(place: Place, name: str) -> bytes:
+def _read_manifest(location: Place, name: str) -> bytes:
     """Read a manifest once per run, unless a later listing shows another version."""
-    key = (name, place.version(name + MANIFEST))
-    if not key[1] or key not in place.seen.manifests:
-        place.seen.manifests[key] = place.read(name + MANIFEST)
-    return place.seen.manifests[key]
+    key = (name, location.version(name + MANIFEST))
+    if not key[1] or key not in location.seen.manifests:
+        location.seen.manifests[key] = location.read(name + MANIFEST)
+    return location.seen.manifests[key]
 
 
 def _choose_original_bases(
-    place: Place, manifest: Manifest, keys: Sequence[Keys], files: Mapping[str, int]
+    location: Place, manifest: Manifest, keys: Sequence[Keys], files: Mapping[str, int]
 ) -> dict[str, Version]:
     bases = {copy.base.file for copy in manifest.volumes if copy.base}
-    found = (choose_originals(place, owner, keys, files) for owner in manifest.base_backups)
+    found = (choose_originals(location, owner, keys, files) for owner in manifest.base_backups)
     return {file: version for versions in found for file, version in versions.items() if file in bases}
 
 
@@ -310,7 +310,7 @@ def mark_superseded(row: Row, lineages: Lineages) -> Row:
 
 
 def judge(
-    place: Place,
+    location: Place,
     manifest: Manifest,
     files: Mapping[str, int],
     found: Mapping[str, str] | None = None,
@@ -323,16 +323,16 @@ def judge(
     name = manifest.name
     noted: dict[str, str] = {}
     for owner in (name, *manifest.base_backups):
-        noted.update(read_damage(place, owner) if owner + DAMAGED in files else {})
+        noted.update(read_damage(location, owner) if owner + DAMAGED in files else {})
     noted.update(found or {})
     problem = _compare_size(f"the archive of {name}", files.get(name + ARCHIVE), manifest.archive_size)
     problem = problem or noted.get(name + ARCHIVE, "")
     by_file = {each.file: each for each in unread}
     archive = None if problem else by_file.get(name + ARCHIVE)
     problem = archive.summary if archive else problem
-    copies = tuple(_judge_copy(place, manifest, copy, files, noted, unread=by_file) for copy in manifest.volumes)
+    copies = tuple(_judge_copy(location, manifest, copy, files, noted, unread=by_file) for copy in manifest.volumes)
     is_damaged = bool(problem) or any(stored.problem for stored in copies)
-    verified = _read_verified(place, name) if name + VERIFIED in files and not is_damaged else 0
+    verified = _read_verified(location, name) if name + VERIFIED in files and not is_damaged else 0
     return Row(name, taken_at(name), verified, None if problem else manifest, problem, manifest, copies, unread=archive)
 
 
@@ -345,31 +345,31 @@ def mark_author(row: Row, text: bytes, ring: Sequence[Keys]) -> Row:
     return replace(row, digest=digest, is_unvouched=True, superseded=reason)
 
 
-def read_damage(place: Place, name: str) -> dict[str, str]:
+def read_damage(location: Place, name: str) -> dict[str, str]:
     """Return the damage that was found when a backup's files were last decrypted, as a map from file to problem."""
     try:
-        return {file: str(problem) for file, problem in json.loads(place.read(name + DAMAGED)).items()}
+        return {file: str(problem) for file, problem in json.loads(location.read(name + DAMAGED)).items()}
     except (ValueError, AttributeError):
         return {}
 
 
-def note_damage(place: Place, file: str, problem: str) -> None:
+def note_damage(location: Place, file: str, problem: str) -> None:
     """Record next to the backup that `file` is damaged. An empty `problem` clears the entry."""
     name = backup_of_volume(file) or file.removesuffix(ARCHIVE)
     if not cluster_of(name):
         return
     # A place that is read-only must not hide the damage behind another error.
     with suppress(StateError):
-        noted = read_damage(place, name)
+        noted = read_damage(location, name)
         if noted.pop(file, "") == problem:
             return
         if problem:
             noted[file] = problem
-        place.write(name + DAMAGED, json.dumps(noted).encode() + b"\n")
+        location.write(name + DAMAGED, json.dumps(noted).encode() + b"\n")
 
 
 def _judge_copy(
-    place: Place,
+    location: Place,
     manifest: Manifest,
     copy: VolumeCopy,
     files: Mapping[str, int],
@@ -390,7 +390,7 @@ def _judge_copy(
     if manifest.volume_scope:
         return StoredCopy(manifest=manifest, copy=copy)
     # Releases that wrote no scope signed whatever the node's login shell printed.
-    start = find_start(place.head(copy.file, min(copy.size, MAX_GREETING))) if copy.size else None
+    start = find_start(location.head(copy.file, min(copy.size, MAX_GREETING))) if copy.size else None
     if start is None:
         return StoredCopy(manifest=manifest, copy=copy, problem=f"{title} is not an encrypted archive")
     return StoredCopy(manifest=manifest, copy=copy, greeting=start)
@@ -402,9 +402,9 @@ def _compare_size(title: str, size: int | None, expected: int) -> str:
     return "" if size == expected else f"{title} has {size} of {expected} bytes"
 
 
-def _read_verified(place: Place, name: str) -> int:
+def _read_verified(location: Place, name: str) -> int:
     try:
-        return int(json.loads(place.read(name + VERIFIED))["at"])
+        return int(json.loads(location.read(name + VERIFIED))["at"])
     except (ValueError, KeyError, TypeError):
         return 0
 

@@ -23,9 +23,9 @@ class Reads(Protocol):
         """Content of a small file; b"" if it does not exist."""
 
 
-def read_trusted_manifest(place: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
+def read_trusted_manifest(location: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
     """Manifest of a backup, signed by a node of this cluster and encrypted for one of its keys. Raises KubernetesError."""
-    return check_manifest(place.read(name + MANIFEST) if ring else b"", name, ring, place.address)
+    return check_manifest(location.read(name + MANIFEST) if ring else b"", name, ring, location.address)
 
 
 def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -> Manifest:

@@ -52,23 +52,25 @@ def explain_unread(file: str, error: StateError) -> Unread:
     return Unread(file, "the bucket denies access to it" if error.code == "state/denied" else error.summary)
 
 
-def find_unread(place: Place, manifest: Manifest, files: Mapping[str, int]) -> list[Unread]:
+def find_unread(location: Place, manifest: Manifest, files: Mapping[str, int]) -> list[Unread]:
     """Find unreadable files by reading one byte of the archive and of each volume backup.
 
     A listing also shows unreadable files.
     """
-    due = [file for file, size, _, _ in list_files(manifest) if files.get(file) == size > 0 and file not in place.seen.readable]
-    if place.address.startswith("file:"):  # a thread on a mount that hangs would keep sloth from ending
-        return list(filter(None, (_try_reading(place, file) for file in due)))
+    due = [
+        file for file, size, _, _ in list_files(manifest) if files.get(file) == size > 0 and file not in location.seen.readable
+    ]
+    if location.address.startswith("file:"):  # a thread on a mount that hangs would keep sloth from ending
+        return list(filter(None, (_try_reading(location, file) for file in due)))
     with ThreadPoolExecutor(_REQUESTS) as pool:
-        found = list(filter(None, pool.map(partial(_try_reading, place), due)))
-    place.seen.readable |= set(due) - {unread.file for unread in found}
+        found = list(filter(None, pool.map(partial(_try_reading, location), due)))
+    location.seen.readable |= set(due) - {unread.file for unread in found}
     return found
 
 
-def _try_reading(place: Place, file: str) -> Unread | None:
+def _try_reading(location: Place, file: str) -> Unread | None:
     try:
-        place.head(file, 1)
+        location.head(file, 1)
     except StateError as error:
         return explain_unread(file, error)
     return None

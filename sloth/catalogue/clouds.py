@@ -82,7 +82,7 @@ def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_n
     if not isinstance(cloud, Cloud):
         return {}
     used = [str(each["location"]) for each in cluster.record.placements(name).values()] if cluster else []
-    places = [*(cloud.places(cluster.spec) if cluster else ()), *used] or [cloud.example["location"]]
+    locations = [*(cloud.places(cluster.spec) if cluster else ()), *used] or [cloud.example["location"]]
     networks = [node.machine.network for node in cluster.nodes if node.lease.provider == name] if cluster else []
     own = cloud.addon_facts(cluster.spec if cluster else ClusterSpec(name=cluster_name, pools=()), addon_spec.values)
     derived = {key: addon_spec.values.get(key) or value for key, value in derive_values(name, cluster).items()}
@@ -95,9 +95,9 @@ def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_n
         "cloud.tolerations": _tolerations(addon_spec, cluster),
         "cloud.ownNetwork": not is_existing,
         "cloud.existingNetwork": is_existing,
-        "cloud.location": places[0],
-        "cloud.locations": sorted(set(places)),
-        "cloud.region": cloud.region(places[0]),
+        "cloud.location": locations[0],
+        "cloud.locations": sorted(set(locations)),
+        "cloud.region": cloud.region(locations[0]),
         "cloud.network": next(filter(None, networks), "").partition("/")[2],
     }
 

@@ -27,11 +27,11 @@ def merge_custom(value: Any, patch: Any, field: str = "") -> Any:
     if isinstance(value, list) and isinstance(patch, list) and (key := _find_key(field, patch)):
         found = list(value)
         for item in patch:
-            places = (at for at, old in enumerate(value) if isinstance(old, Mapping) and old.get(key) == item[key])
-            if (place := next(places, None)) is None:
+            indexes = (at for at, old in enumerate(value) if isinstance(old, Mapping) and old.get(key) == item[key])
+            if (index := next(indexes, None)) is None:
                 found.append(item)
             else:
-                found[place] = merge_custom(found[place], item)
+                found[index] = merge_custom(found[index], item)
         return found
     return patch
 

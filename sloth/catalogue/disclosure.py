@@ -20,4 +20,4 @@ def stored_secrets(addons: Iterable[Chosen]) -> list[dict[str, str]]:
 
 def _source(ref: Mapping[str, Any]) -> str:
     """Describe where a secret comes from. For a command, name only the program, because the arguments may be confidential."""
-    return " ".join(f"{kind} {place if isinstance(place, str) else place[0]}" for kind, place in ref.items())
+    return " ".join(f"{kind} {source if isinstance(source, str) else source[0]}" for kind, source in ref.items())

@@ -25,10 +25,10 @@ def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: 
     for patch in addon_spec.patches:
         targets = [index for index, each in enumerate(found) if _is_target(each, patch, addon_spec.namespace or "default")]
         if whole and not targets:
-            place = f" in {patch['namespace']}" if patch.get("namespace") else ""
+            in_namespace = f" in {patch['namespace']}" if patch.get("namespace") else ""
             raise ConfigError(
                 "addons/no-patch-target",
-                f"{addon_spec.name} has no {patch['kind']} {patch['name']}{place} to patch",
+                f"{addon_spec.name} has no {patch['kind']} {patch['name']}{in_namespace} to patch",
                 detail="\n".join(sorted({f"{each['kind']} {each['metadata']['name']}" for each in objects})),
                 where="spec.addons",
                 hint=f"sloth addons show {addon_spec.name} --manifests",

@@ -59,7 +59,7 @@ def await_object(
             raise
 
 
-def _is_ready_without(silent: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:
+def _is_ready_without(unreachable: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:
     """Return whether a workload is ready except for its pods on unreachable nodes.
 
     No rollout finishes while such a pod exists.
@@ -73,20 +73,20 @@ def _is_ready_without(silent: Sequence[str], client: Client, workload: Mapping[s
     if status.get("observedGeneration") != metadata.get("generation"):
         return False
     pods = client.list("pods", metadata["namespace"], labels=selector_text(workload["spec"]["selector"]))
-    others = [pod for pod in pods if pod["spec"].get("nodeName") not in silent]
+    others = [pod for pod in pods if pod["spec"].get("nodeName") not in unreachable]
     wanted = status.get("desiredNumberScheduled", workload["spec"].get("replicas", 1))
     return len(pods) > len(others) and len(pods) >= wanted and all(health(pod).word == "Current" for pod in others)
 
 
-def describe_held_rollouts(entries: Sequence[Entry], silent: Sequence[str], client: Client) -> list[str]:
+def describe_held_rollouts(entries: Sequence[Entry], unreachable: Sequence[str], client: Client) -> list[str]:
     """Describe the workloads that count as ready, although pods on reachable nodes may still run the earlier version."""
-    workloads = [entry for entry in entries if entry.kind in _WITH_PODS] if silent else []
+    workloads = [entry for entry in entries if entry.kind in _WITH_PODS] if unreachable else []
     found = client.look_up([(client.resource(entry.resource), entry.namespace, entry.name) for entry in workloads])
-    described = [_describe_held_rollout(workload, silent) for workload in found if workload]
+    described = [_describe_held_rollout(workload, unreachable) for workload in found if workload]
     return [text for text in described if text]
 
 
-def _describe_held_rollout(workload: Mapping[str, Any], silent: Sequence[str]) -> str:
+def _describe_held_rollout(workload: Mapping[str, Any], unreachable: Sequence[str]) -> str:
     # A pod that is not available counts against maxUnavailable, so one silent node can stop the rollout on all others.
     metadata, status = workload["metadata"], workload.get("status") or {}
     wanted = status.get("desiredNumberScheduled", workload["spec"].get("replicas", 1))
@@ -94,7 +94,7 @@ def _describe_held_rollout(workload: Mapping[str, Any], silent: Sequence[str]) -
     if updated >= wanted:
         return ""
     name = f"{workload['kind']} {metadata['namespace']}/{metadata['name']}"
-    return f"{name}: only {updated} of {wanted} pods are updated; the rollout cannot end without {', '.join(silent)}"
+    return f"{name}: only {updated} of {wanted} pods are updated; the rollout cannot end without {', '.join(unreachable)}"
 
 
 def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:

@@ -43,8 +43,8 @@ def explain_refusal(addon: str, error: SlothError, item: Object, *, confidential
     if isinstance(error, ImmutableFields):
         if confidential:
             error.detail = error.detail_without_values
-        place = f" --namespace {meta['namespace']}" if "namespace" in meta else ""
-        recreate = f", or delete it first: sloth kube delete {item['kind'].lower()} {name_of(item)}{place}"
+        namespace_flag = f" --namespace {meta['namespace']}" if "namespace" in meta else ""
+        recreate = f", or delete it first: sloth kube delete {item['kind'].lower()} {name_of(item)}{namespace_flag}"
         error.hint = f"keep the old value{recreate if error.can_recreate else ''}"
     elif _MALFORMED in error.detail or "unknown field" in error.detail or error.code == "kube/invalid":
         error.code, error.summary = "kube/invalid", f"{subject} of {addon} is invalid"

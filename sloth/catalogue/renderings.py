@@ -101,9 +101,9 @@ def find_random(first: Sequence[Object], second: Sequence[Object]) -> dict[Ident
     one, other = make_outline(first), make_outline(second)
     found: dict[Identity, list[Path]] = {}
     for item in first:
-        place = (item["kind"], title_of(item))
-        twin = get_field(other, place)
-        paths = [path[1:] for path in find_differences(get_field(one, place), twin)] if twin else [RANDOM_NAME]
+        outline_path = (item["kind"], title_of(item))
+        twin = get_field(other, outline_path)
+        paths = [path[1:] for path in find_differences(get_field(one, outline_path), twin)] if twin else [RANDOM_NAME]
         if paths:
             found[identify(item)] = paths
     return found

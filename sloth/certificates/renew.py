@@ -38,8 +38,8 @@ def refuse_absent(cluster: Cluster, what: str, *, spares: bool = False) -> None:
     ill = [name for name in leases if not _well(cluster, name)]
     can_spare = spares and set(ill) <= set(cluster.silent) and len(leases) - len(ill) - 1 > len(leases) // 2
     if ill and not can_spare:
-        silent = [name for name in ill if name in cluster.silent]
-        way_out = f"\nif it cannot come back soon, remove it with `sloth nodes remove {silent[0]}`" if silent else ""
+        unreachable = [name for name in ill if name in cluster.silent]
+        way_out = f"\nif it cannot come back soon, remove it with `sloth nodes remove {unreachable[0]}`" if unreachable else ""
         raise KubernetesError(
             "certs/servers-absent",
             f"{what} while control-plane nodes are unhealthy: {', '.join(ill)}",

@@ -63,8 +63,8 @@ def register(app: typer.Typer) -> None:
             from sloth.fleet.plans.propose import load_mend
             from sloth.runtime.spec import cluster_name
 
-            mend = run_in_cluster(options, "record", cluster_name(options), "", partial(load_mend, prefix=digest))[1]
-            changes, title = mend.changes, title or mend.title
+            fix = run_in_cluster(options, "record", cluster_name(options), "", partial(load_mend, prefix=digest))[1]
+            changes, title = fix.changes, title or fix.title
         proposal = propose_files(options, changes, title=title, branch=branch, publish=publish)
         return Outcome("Proposal", data=asdict(proposal), text=_describe(proposal, options), warnings=tuple(proposal.warnings))
 

@@ -191,20 +191,20 @@ def _machine(cloud: Cloud, example: Mapping[str, Any]) -> _Machines:
         chosen = {control_size, fields["size"]}
         prices = _prices(lambda: {name: monthly_price(cloud, fields["location"], name) for name in chosen})
         return _Machines(fields, control_size, prices or dict.fromkeys(chosen), "USD")
-    places = sorted({place for size in sizes for place in size.prices})
-    say(fit_to_terminal(f"  {', '.join(places)}"))
-    place = fields["location"] = _choose("Location", fields["location"], places)
-    there = {size.name: size for size in sizes if place in size.prices}
-    names = sorted(there, key=lambda name: there[name].prices[place])
+    locations = sorted({location for size in sizes for location in size.prices})
+    say(fit_to_terminal(f"  {', '.join(locations)}"))
+    location = fields["location"] = _choose("Location", fields["location"], locations)
+    there = {size.name: size for size in sizes if location in size.prices}
+    names = sorted(there, key=lambda name: there[name].prices[location])
     shown = [name for at, name in enumerate(names) if at < _SHOWN or name == fields["size"]]
     for number, size in enumerate((there[name] for name in shown), 1):
-        cost = f"{size.prices[place]:>9.2f} {listed.currency} a month"
+        cost = f"{size.prices[location]:>9.2f} {listed.currency} a month"
         say(f"  {number:>2}  {size.name:<24}{size.cpus:>3} CPUs {size.memory / 1024:>4g} GiB{cost}")
     fields["size"] = _choose("Size", fields["size"], names, numbered=shown)
     needs = [needs_of(distribution).advised("control-plane") for distribution in list_distributions()]
     advised = [name for name in names if not any(need.describe_shortfall(there[name].cpus, there[name].memory) for need in needs)]
     control_size = next(name for name in names if name in advised or name == fields["size"])
-    return _Machines(fields, control_size, {name: there[name].prices[place] for name in names}, listed.currency)
+    return _Machines(fields, control_size, {name: there[name].prices[location] for name in names}, listed.currency)
 
 
 def _prices(read: Callable[[], T]) -> T | None:

@@ -27,8 +27,8 @@ def register(app: typer.Typer) -> None:
         from sloth.fleet.scope import open_only
 
         chosen, source, name = choose_cluster(options, context, kubeconfig)
-        silent = replace(chosen, user=User(), log_file=False)  # a question would be read from the protocol's stream
-        asyncio.run(serve_stdio(partial(open_only, silent, source, name, namespace)))
+        non_interactive = replace(chosen, user=User(), log_file=False)  # a question would be read from the protocol's stream
+        asyncio.run(serve_stdio(partial(open_only, non_interactive, source, name, namespace)))
         return Outcome("")
 
 

@@ -51,7 +51,7 @@ def catalogue_request(cloud: Cloud, spec: ClusterSpec, pinned: Mapping[str, str]
     ids = Images(cloud, spec, pinned or {}).ids_to_check(names)
     return Wanted(
         sizes=tuple(dict.fromkeys(size for request in requests for size in request.sizes)),
-        locations=tuple(dict.fromkeys(place for request in requests for place in request.locations)),
+        locations=tuple(dict.fromkeys(location for request in requests for location in request.locations)),
         images=tuple(dict.fromkeys([*names, *ids])),
     )
 
@@ -128,37 +128,40 @@ def _place(
 ) -> Chosen:
     """Placements and problems of one pool's new nodes."""
     sizes = _sizes_of(request, catalogue)
-    places = [place for place in request.locations if not catalogue.locations or place in catalogue.locations]
+    places = [location for location in request.locations if not catalogue.locations or location in catalogue.locations]
     placements: dict[str, Placement] = {}
     faults: list[ConfigError] = []
     successors_first = sorted(names, key=lambda name: name not in attempts.inherited)  # the others fill the gaps
     for name in successors_first if sizes and places else ():  # otherwise the caller has said why
         allowed = [attempts.locations[name]] if name in attempts.locations else places
-        turn = spread.order(request.pool, allowed)
+        ranked = spread.order(request.pool, allowed)
         offered = [
-            Choice(request.pool.name, size, place) for size in sizes for place in turn if is_offered(catalogue, size, place)
+            Choice(request.pool.name, size, location)
+            for size in sizes
+            for location in ranked
+            if is_offered(catalogue, size, location)
         ]
         if not offered:
             return {}, [nowhere_fault(request, catalogue, sizes, allowed)]
         inherited = attempts.inherited.get(name, "")
         offered = [choice for choice in offered if choice.location == inherited] + offered
-        _, size, place = next((choice for choice in offered if choice not in attempts.refused), offered[0])
+        _, size, location = next((choice for choice in offered if choice not in attempts.refused), offered[0])
         architecture = size_of(catalogue, size).architecture
-        image = images.find(catalogue, request.images, place, architecture)
-        spread.add(request.pool, place)
+        image = images.find(catalogue, request.images, location, architecture)
+        spread.add(request.pool, location)
         if image is None:
-            faults.append(image_fault(request, catalogue, place, architecture))
+            faults.append(image_fault(request, catalogue, location, architecture))
             continue
         placement: dict[str, object] = {
             "size": size,
-            "location": place,
+            "location": location,
             "image": image.id,
             "image_name": image.key,
             **({} if architecture == AMD64 else {"architecture": architecture}),
-            **catalogue.prices.quote(size, place, spot=request.is_spot),
-            **_why(replace(request, locations=tuple(allowed)), size, place, turn[0], inherited),
+            **catalogue.prices.quote(size, location, spot=request.is_spot),
+            **_why(replace(request, locations=tuple(allowed)), size, location, ranked[0], inherited),
         }
-        first_price = catalogue.prices.find(request.sizes[0], inherited if inherited in allowed else turn[0])
+        first_price = catalogue.prices.find(request.sizes[0], inherited if inherited in allowed else ranked[0])
         if "why" in placement and "price" in placement and first_price:
             placement[FIRST_PRICE] = first_price
         if attempts.refused.issuperset(offered) and (advice := advise_size(request, catalogue, allowed)):
@@ -174,15 +177,15 @@ def _sizes_of(request: PoolRequest, catalogue: Catalogue) -> list[str]:
     return [size for size in large_enough if is_bootable(catalogue, request.images, size)]
 
 
-def _why(request: PoolRequest, size: str, place: str, turn: str, inherited: str) -> dict[str, str]:
+def _why(request: PoolRequest, size: str, location: str, first_location: str, inherited: str) -> dict[str, str]:
     """Return the placement fields that explain why the size or location is a fallback. Return {} for the first choice."""
-    if place == inherited:
-        return {} if size == request.sizes[0] else {"why": f"{request.sizes[0]} is not available in {place}"}
+    if location == inherited:
+        return {} if size == request.sizes[0] else {"why": f"{request.sizes[0]} is not available in {location}"}
     if inherited in request.locations:
         return {"why": f"no size is available in {inherited}, where the disks of its predecessor stay", INHERITED: inherited}
     if size != request.sizes[0]:
         return {"why": f"{request.sizes[0]} is not available in {', '.join(request.locations)}"}
-    return {"why": f"{size} is not available in {turn}"} if place != turn else {}
+    return {"why": f"{size} is not available in {first_location}"} if location != first_location else {}
 
 
 def _sizes(

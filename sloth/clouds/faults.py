@@ -72,41 +72,42 @@ def location_faults(request: PoolRequest, catalogue: Catalogue) -> list[ConfigEr
     return [
         ConfigError(
             "cloud/unknown-location",
-            f"{request.cloud} has no location `{place}`",
+            f"{request.cloud} has no location `{location}`",
             where=request.paths["location"],
             detail=_known("locations", catalogue.locations),
-            hint=_advice(place, catalogue.locations, f"sloth providers show {request.cloud}"),
+            hint=_advice(location, catalogue.locations, f"sloth providers show {request.cloud}"),
         )
-        for place in request.locations
-        if catalogue.locations and place not in catalogue.locations
+        for location in request.locations
+        if catalogue.locations and location not in catalogue.locations
     ]
 
 
-def nowhere_fault(request: PoolRequest, catalogue: Catalogue, sizes: Sequence[str], places: Sequence[str]) -> ConfigError:
+def nowhere_fault(request: PoolRequest, catalogue: Catalogue, sizes: Sequence[str], allowed: Sequence[str]) -> ConfigError:
     """Error if none of the pool's sizes is available in any of its locations."""
     has = {size: sorted(size_of(catalogue, size).locations & catalogue.locations) for size in sizes}
-    elsewhere = sorted({place for found in has.values() for place in found} - set(places))
-    other_size = advise_size(request, catalogue, places) or ("another size" if elsewhere else "write another size")
+    elsewhere = sorted({location for found in has.values() for location in found} - set(allowed))
+    other_size = advise_size(request, catalogue, allowed) or ("another size" if elsewhere else "write another size")
     there = f"add a location such as {elsewhere[0]} to pool {request.pool.name}, or " if elsewhere else ""
     return ConfigError(
         "cloud/not-available",
-        f"{_list(sizes)} not available at {request.cloud} in {_list(places)}",
+        f"{_list(sizes)} not available at {request.cloud} in {_list(allowed)}",
         where=request.paths["size"],
         detail="\n".join(f"{size} can be had in: {', '.join(found[:_LISTED]) or 'none'}" for size, found in has.items()),
         hint=f"{there}{other_size}",
     )
 
 
-def image_fault(request: PoolRequest, catalogue: Catalogue, place: str, architecture: str) -> ConfigError:
+def image_fault(request: PoolRequest, catalogue: Catalogue, location: str, architecture: str) -> ConfigError:
     """Error for an unknown image at that location."""
     names = {key.partition("@")[0] for key in images_of(catalogue, architecture)}
     elsewhere = not names.isdisjoint(request.images)
     return ConfigError(
         "cloud/unknown-image",
-        f"{request.cloud} has no image {_list([f'`{name}`' for name in request.images])}" + (f" in {place}" if elsewhere else ""),
+        f"{request.cloud} has no image {_list([f'`{name}`' for name in request.images])}"
+        + (f" in {location}" if elsewhere else ""),
         where=request.paths["image"],
         detail=_known("images", names),
-        hint=f"remove {place} from the pool's locations, or use another image"
+        hint=f"remove {location} from the pool's locations, or use another image"
         if elsewhere
         else _advice(request.images[0], names, f"sloth providers show {request.cloud}"),
     )

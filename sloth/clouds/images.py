@@ -71,10 +71,10 @@ def describe_withdrawn(placements: Iterable[Placement]) -> list[str]:
     """Return a message for each withdrawn pinned image that these placements replace."""
     return sorted(
         {
-            f"the pinned image {place['withdrawn_image']} is withdrawn, so new nodes and sloth.lock get {place['image']} "
-            f"for {place['image_name']}; existing nodes keep their image"
-            for place in placements
-            if "withdrawn_image" in place
+            f"the pinned image {placement['withdrawn_image']} is withdrawn, so new nodes and sloth.lock get {placement['image']} "
+            f"for {placement['image_name']}; existing nodes keep their image"
+            for placement in placements
+            if "withdrawn_image" in placement
         }
     )
 

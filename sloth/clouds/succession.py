@@ -28,28 +28,28 @@ def inherit_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Coll
     A node succeeds its own former machine, and a spare the node that it stands in for. The others share the locations of the
     nodes that leave or have left: first those of their pool, then those of their role.
     """
-    goal = record.goal or Goal()
+    pending = record.goal or Goal()
     new = [lease for lease in plan.leases if lease.name in names]
-    places = {name: _Place(*(place[key] for key in _Place._fields)) for name, place in goal.vacated.items()}
+    slots = {name: _Place(*(slot[key] for key in _Place._fields)) for name, slot in pending.vacated.items()}
     for lease in record.leases:
         if location := _read_held_location(record, lease, is_new=lease.name in names):
-            places[lease.name] = _Place(lease.provider, lease.pool, lease.role, location)
+            slots[lease.name] = _Place(lease.provider, lease.pool, lease.role, location)
     inherited = {}
-    spare_of = {node: spare for spare, node in goal.spares.items()}
+    spare_of = {node: spare for spare, node in pending.spares.items()}
     for lease in new:
-        own = [places[name] for name in (goal.spares.get(lease.name, lease.name), spare_of.get(lease.name)) if name in places]
-        if allowed := [place for place in own if _may_take(spec, lease, place)]:
+        own = [slots[name] for name in (pending.spares.get(lease.name, lease.name), spare_of.get(lease.name)) if name in slots]
+        if allowed := [slot for slot in own if _may_take(spec, lease, slot)]:
             inherited[lease.name] = allowed[0].location
-    staying = {*(lease.name for lease in plan.leases), *goal.spares, *spare_of}
-    gone = dict.fromkeys([*(lease.name for lease in plan.remove), *goal.vacated])
-    vacant = [places[name] for name in gone if name in places and name not in staying]
+    staying = {*(lease.name for lease in plan.leases), *pending.spares, *spare_of}
+    gone = dict.fromkeys([*(lease.name for lease in plan.remove), *pending.vacated])
+    vacant = [slots[name] for name in gone if name in slots and name not in staying]
     # Successors that an earlier attempt has placed have had their share.
-    arrived = {*plan.add, *plan.successors, *goal.add} - {*names, *goal.spares, *goal.vacated}
+    arrived = {*plan.add, *plan.successors, *pending.add} - {*names, *pending.spares, *pending.vacated}
     for lease in plan.leases:
-        if lease.name in arrived and (place := places.get(lease.name)):
-            taken = [each for each in vacant if each._replace(pool=place.pool) == place]
+        if lease.name in arrived and (slot := slots.get(lease.name)):
+            taken = [each for each in vacant if each._replace(pool=slot.pool) == slot]
             if taken:
-                vacant.remove(place if place in taken else taken[0])
+                vacant.remove(slot if slot in taken else taken[0])
     known = _list_staying_locations(record, plan, names) | inherited
     counts = Counter((lease.pool, known[lease.name]) for lease in plan.leases if lease.name in known)
     return inherited | _share(spec, [lease for lease in new if lease.name not in inherited], vacant, counts)
@@ -72,12 +72,12 @@ def read_location(record: Record, lease: Lease) -> str:
     return str(record.placements(lease.provider).get(lease.name, {}).get("location", ""))
 
 
-def _share(spec: ClusterSpec, new: Sequence[Lease], places: Sequence[_Place], counts: Counter[tuple[str, str]]) -> dict[str, str]:
+def _share(spec: ClusterSpec, new: Sequence[Lease], slots: Sequence[_Place], counts: Counter[tuple[str, str]]) -> dict[str, str]:
     """Assign each vacated location to one new node.
 
     `counts` has the number of nodes by pool and location, so that too few successors still cover as many locations as possible.
     """
-    vacant = Counter(places)
+    vacant = Counter(slots)
     shared: dict[str, str] = {}
     choosiest_first = sorted(new, key=lambda lease: len(_list_locations(spec, lease)))
     for is_within_pool in (True, False):
@@ -85,10 +85,10 @@ def _share(spec: ClusterSpec, new: Sequence[Lease], places: Sequence[_Place], co
             listed = _list_locations(spec, lease)
             fitting = [each for each in +vacant if _may_take(spec, lease, each) and (each.pool == lease.pool) == is_within_pool]
             if fitting and lease.name not in shared:
-                *_, place = min((counts[lease.pool, each.location], listed.index(each.location), each) for each in fitting)
-                shared[lease.name] = place.location
-                vacant[place] -= 1
-                counts[lease.pool, place.location] += 1
+                *_, slot = min((counts[lease.pool, each.location], listed.index(each.location), each) for each in fitting)
+                shared[lease.name] = slot.location
+                vacant[slot] -= 1
+                counts[lease.pool, slot.location] += 1
     return shared
 
 
@@ -105,8 +105,8 @@ def _list_staying_locations(record: Record, plan: Plan, new: Collection[str]) ->
     return {lease.name: location for lease in plan.leases if lease.name not in new and (location := read_location(record, lease))}
 
 
-def _may_take(spec: ClusterSpec, lease: Lease, place: _Place) -> bool:
-    return (place.provider, place.role) == (lease.provider, lease.role) and place.location in _list_locations(spec, lease)
+def _may_take(spec: ClusterSpec, lease: Lease, slot: _Place) -> bool:
+    return (slot.provider, slot.role) == (lease.provider, lease.role) and slot.location in _list_locations(spec, lease)
 
 
 def _list_locations(spec: ClusterSpec, lease: Lease) -> tuple[str, ...]:

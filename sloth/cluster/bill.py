@@ -21,7 +21,7 @@ from sloth.model.words import pluralize
 from sloth.runtime.cloud_engine import query_prices
 
 
-def build_bill(plan: UpPlan, before: Cluster, after: Cluster, turns: Sequence[Turn]) -> Bill | None:
+def build_bill(plan: UpPlan, before: Cluster, after: Cluster, batches: Sequence[Turn]) -> Bill | None:
     """Return the cost before and after the plan, or None if no paid machine is created, replaced or deleted.
 
     `after` is the cluster at the end of the first batch.
@@ -31,8 +31,8 @@ def build_bill(plan: UpPlan, before: Cluster, after: Cluster, turns: Sequence[Tu
         return None
     first_actions = {change.node: change.action for change in reversed(changes)}
     existing = [lease for lease in before.record.leases if first_actions.get(lease.name) != "create"]
-    unplaced = {name for turn in turns[1:] for name in turn.plan.add}
-    bill = Bill(before=_list_items(before, existing), after=_list_items(after, turns[-1].plan.leases, unplaced))
+    unplaced = {name for batch in batches[1:] for name in batch.plan.add}
+    bill = Bill(before=_list_items(before, existing), after=_list_items(after, batches[-1].plan.leases, unplaced))
     return bill if bill.select(first_actions) else None
 
 

@@ -111,12 +111,12 @@ def _ask_about_addons(
     return ask_once(context, Loss(addons=addons), question, yes=yes, allowed=allowed)
 
 
-def compare_addons(context: RunContext, silent: Mapping[str, Exception]) -> Compared | None:
+def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) -> Compared | None:
     """Compare the spec's addons with the running cluster, without changing anything. Return None if it does not respond."""
     # These phases do not wait for an unreachable worker to time out.
     phases = [*find_server_phases(context.tools), ListAddonLosses(context.fetcher)]
     try:
-        return context.attempt(phases, context.cluster(as_recorded=True).with_silent(silent)).compared
+        return context.attempt(phases, context.cluster(as_recorded=True).with_silent(unreachable)).compared
     except Interrupted:
         raise
     except (SlothError, ManyErrors):  # the run itself will repair or report the failure

@@ -196,12 +196,12 @@ def _refuse_silent_servers(found: Comparison, loaded: Loaded, replacing: Collect
     An upgrade may have reached only that node, or all nodes except that node.
     """
     record = found.cluster.record
-    silent = {lease.name for lease in found.list_silent_members() if lease.role == "control-plane"}.difference(replacing)
-    if silent:
-        silent &= {lease.name for lease in plan_nodes(loaded.spec, record).leases}
-    if silent:
-        lines = [f"{name} is unreachable, and may run another version of Kubernetes" for name in sorted(silent)]
-        hint = "sloth start" if silent.issubset(found.view.stopped) else EXPLAIN_IMPORT
+    unreachable = {lease.name for lease in found.list_silent_members() if lease.role == "control-plane"}.difference(replacing)
+    if unreachable:
+        unreachable &= {lease.name for lease in plan_nodes(loaded.spec, record).leases}
+    if unreachable:
+        lines = [f"{name} is unreachable, and may run another version of Kubernetes" for name in sorted(unreachable)]
+        hint = "sloth start" if unreachable.issubset(found.view.stopped) else EXPLAIN_IMPORT
         summary = f"the imported state of {record.cluster} could not be compared with the whole control plane"
         raise StateError("state/outdated-import", summary, detail="\n".join(lines), hint=hint)
 
@@ -217,10 +217,10 @@ def _drop_mark(options: Options, cluster: str) -> None:
 def _list_unknown_copies(options: Options, loaded: Loaded, record: Record) -> list[str]:
     """Return a warning for each volume backup that `--keep-volumes` made after the export, as it may be the only copy."""
     with suppress(SlothError):
-        place = place_of(options, loaded.spec)
+        location = place_of(options, loaded.spec)
         known = {kept.copy.file for kept in kept_volumes(record)}
-        files = [name for name in place.names() if is_kept_copy(name, record.cluster) and name not in known]
-        return [f"{place.address}/{name} is the backup of a volume that this state does not know: keep it" for name in files]
+        files = [name for name in location.names() if is_kept_copy(name, record.cluster) and name not in known]
+        return [f"{location.address}/{name} is the backup of a volume that this state does not know: keep it" for name in files]
     return []
 
 

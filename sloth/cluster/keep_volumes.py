@@ -74,7 +74,7 @@ def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
     """Drain the nodes that hold these volumes, and store a verified backup of each volume. Raises SlothError."""
     if not volumes:
         return
-    tools, place = context.tools, _place(context)
+    tools, location = context.tools, _place(context)
     keys = keys_of(context.record)  # prefer the backup key, because every export also contains it
     if keys is None or keys.key is None:
         keys = make_keys(context.record.cluster)
@@ -82,20 +82,20 @@ def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
     uncopied = {volume.nodes[0] for volume in volumes if volume.name not in waiting}
     drain = _Drain(tools.distribution, sorted({volume.nodes[0] for volume in volumes}))
     context.run([*find_server_phases(tools), _InstallPackers(uncopied), drain], context.cluster(as_recorded=True))
-    mark(place)
+    mark(location)
     for volume in volumes:
         earlier = next((each for each in kept_volumes(context.record) if each.copy.volume == volume.name), None)
-        if earlier and _must_reuse(context, earlier, place, drain.absent):
+        if earlier and _must_reuse(context, earlier, location, drain.absent):
             continue
-        copy = _copy(context, volume, keys, place)
+        copy = _copy(context, volume, keys, location)
         context.run([*find_server_phases(tools), _Mark(copy)], context.cluster(as_recorded=True))
-        kept = KeptVolume(copy=copy, key=keys.require_key(), place=place.address)
+        kept = KeptVolume(copy=copy, key=keys.require_key(), place=location.address)
         context.record = context.adapters.state.save(with_kept_volume(context.record, kept))
         if earlier:
-            place.delete(earlier.copy.file)
+            location.delete(earlier.copy.file)
 
 
-def _must_reuse(context: RunContext, earlier: KeptVolume, place: Place, absent: Collection[str]) -> bool:
+def _must_reuse(context: RunContext, earlier: KeptVolume, location: Place, absent: Collection[str]) -> bool:
     """Return whether a volume's backup from an interrupted run must be reused instead of backing up the volume again.
 
     That copy is the only complete data if the node has already been recreated or partly cleaned. Raises SlothError if the copy is
@@ -109,7 +109,7 @@ def _must_reuse(context: RunContext, earlier: KeptVolume, place: Place, absent: 
     if search.found is not False and node.joined and not has_left:
         return False
     try:
-        verify_copy(context, place, earlier.copy, earlier.require_key())
+        verify_copy(context, location, earlier.copy, earlier.require_key())
     except KubernetesError as error:
         if search.found and not node.host:  # only an existing host can be partly cleaned
             return False
@@ -134,10 +134,10 @@ def _require_successors(context: RunContext, names: Collection[str], volumes: Se
 
 def _warn_of_little_room(context: RunContext, sizes: Sequence[int]) -> None:
     """Warn before the drain if the copies may not fit. This is only a warning, because the copies are compressed."""
-    place = place_of(context.options, context.loaded.spec) if sizes else None
-    if not isinstance(place, FolderPlace):
+    location = place_of(context.options, context.loaded.spec) if sizes else None
+    if not isinstance(location, FolderPlace):
         return
-    folder = next(each for each in (place.folder, *place.folder.parents) if os.path.exists(each))
+    folder = next(each for each in (location.folder, *location.folder.parents) if os.path.exists(each))
     needed, free = sum(sizes), shutil.disk_usage(folder).free
     if needed > free:
         context.warn(
@@ -147,17 +147,17 @@ def _warn_of_little_room(context: RunContext, sizes: Sequence[int]) -> None:
 
 
 def _place(context: RunContext) -> Place:
-    place = place_of(context.options, context.loaded.spec)
-    place.names()  # detect an unreachable backup location before any node is drained
-    require_mounted(place, context.record.cluster, context.record)
-    return place
+    location = place_of(context.options, context.loaded.spec)
+    location.names()  # detect an unreachable backup location before any node is drained
+    require_mounted(location, context.record.cluster, context.record)
+    return location
 
 
-def _copy(context: RunContext, volume: Volume, keys: Keys, place: Place) -> VolumeCopy:
+def _copy(context: RunContext, volume: Volume, keys: Keys, location: Place) -> VolumeCopy:
     from sloth.runtime.volume_job import copy_volume  # imported late because it loads the SSH library
 
     _require_unused(context, volume)
-    copy = copy_volume(context, volume, place, keys)
+    copy = copy_volume(context, volume, location, keys)
     try:
         if copy.in_use:
             raise StepError(
@@ -165,10 +165,10 @@ def _copy(context: RunContext, volume: Volume, keys: Keys, place: Place) -> Volu
                 f"{volume.title} changed while it was copied, although {copy.node} is drained",
                 hint=f"sloth kube get pods --all-namespaces --field-selector spec.nodeName={copy.node}",
             )
-        verify_copy(context, place, copy, keys.require_key())
+        verify_copy(context, location, copy, keys.require_key())
         _require_unused(context, volume)  # a pod that tolerates the cordon may have come back
     except BaseException:
-        place.delete(copy.file)
+        location.delete(copy.file)
         raise
     return copy
 

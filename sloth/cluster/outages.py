@@ -20,11 +20,11 @@ if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def find_plan_outages(context: RunContext, plan: UpPlan, turns: Sequence[NodeStep]) -> Outages:
+def find_plan_outages(context: RunContext, plan: UpPlan, batch_steps: Sequence[NodeStep]) -> Outages:
     """Predict the outages from everything a dry run found: replaced machines, batches, and reboots for the host setup."""
     replaced = tuple(change.node for change in plan.machines if change.kind == SERVER and change.action == "replace")
     rebooted = [x.node for x in plan.steps if x.phase == SetUpMembers.title and x.title == f"drain {x.node}"]
-    steps = [Leave(nodes=replaced, returns=True, wipes=True), *turns]
+    steps = [Leave(nodes=replaced, returns=True, wipes=True), *batch_steps]
     return find_outages(context, [*steps, *in_turn([[name] for name in rebooted])])
 
 

@@ -31,4 +31,4 @@ def list_accounts(before: Cluster, after: Cluster) -> list[PlannedAccount]:
 def _find_recorded(provider: str, before: Cluster, after: Cluster) -> str:
     """Return the account of the newest machine whose account is saved in the state."""
     placements = {**before.record.placements(provider), **after.record.placements(provider)}
-    return next((str(place["account"]) for place in reversed(placements.values()) if place.get("account")), "")
+    return next((str(placement["account"]) for placement in reversed(placements.values()) if placement.get("account")), "")

@@ -153,8 +153,8 @@ def _list_nodes(plan: UpPlan) -> Iterator[Line]:
     for change in servers:
         name = change.node or change.name
         if change.action == "create":
-            place = logins.get(name) or _join(" ", change.provider, sizes.get(name) or change.detail)
-            fates.append((name, "create", _join("  ", roles.get(name, "").ljust(width), place, _describe_cause(change))))
+            location = logins.get(name) or _join(" ", change.provider, sizes.get(name) or change.detail)
+            fates.append((name, "create", _join("  ", roles.get(name, "").ljust(width), location, _describe_cause(change))))
         elif name not in plan.background.leaving_hosts:
             drain = "drain, " if name in plan.remove else ""
             text = _join("; ", f"{drain}{change.action} machine ({change.provider})", _describe_cause(change), change.detail)

@@ -300,11 +300,11 @@ def _groups(steps: Iterable[PlannedStep], order: Sequence[str]) -> list[Group]:
     lists: dict[str, dict[str, list[tuple[str, bool]]]] = {}
     for step in steps:
         lists.setdefault(step.phase, {}).setdefault(step.node, []).append((step.title, step.predicted))
-    place = {name: number for number, name in enumerate(order)}
+    position = {name: number for number, name in enumerate(order)}
     found: list[Group] = []
     for phase, nodes in lists.items():
         groups: dict[tuple[tuple[str, bool], ...], list[str]] = {}
-        for node in sorted(nodes, key=lambda name: place.get(name, -1)):
+        for node in sorted(nodes, key=lambda name: position.get(name, -1)):
             groups.setdefault(tuple(nodes[node]), []).append(node)
         found += [(phase, titles, names) for titles, names in groups.items()]
     return found

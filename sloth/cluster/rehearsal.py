@@ -187,7 +187,7 @@ def _rehearse_turns(context: RunContext, request: Request) -> tuple[Cluster, Clu
     settled = {*after.lost_volumes, *(move.volume for move in after.moved_volumes)}
     strays = [folder for folder in find_loss(context, first.going).strays if folder not in settled]
     afterwards = find_loss(context, [name for name in change.going if name not in first.going], disks=True)
-    afterwards = with_moves(context, afterwards, [turn.plan for turn in change.turns])
+    afterwards = with_moves(context, afterwards, [batch.plan for batch in change.turns])
     moving = [*(move.volume for move in after.moved_volumes), *afterwards.moving]
     vanished = find_loss(context, recreated)
     plan = replace(plan, volumes=[*after.lost_volumes, *strays, *afterwards.volumes, *vanished.of_machines])
@@ -206,16 +206,16 @@ def _rehearse_turns(context: RunContext, request: Request) -> tuple[Cluster, Clu
 def _run_phases(
     context: RunContext, order: Sequence[Phase], cluster: Cluster, later: Sequence[Turn] = (), targets: Sequence[str] = ()
 ) -> tuple[Cluster, UpPlan]:
-    rehearsal = context.rehearsal
-    assert rehearsal is not None  # noqa: S101  this is a rehearsal
-    rehearsal.leaving = cluster.plan.leaving
+    dry_run = context.rehearsal
+    assert dry_run is not None  # noqa: S101  this is a rehearsal
+    dry_run.leaving = cluster.plan.leaving
     include_leaving_hosts(context, cluster.plan.later)
     after = context.run(order, replace(cluster, lose_volumes=True, confirm=lambda _: None, shown_losses=None, shows_bill=True))
     context.record = cluster.record  # discard the changes that the dry run made to the state in memory
     if targets:
-        refuse_spread([(x.phase, x.node, x.title) for x in rehearsal.changes], cluster, targets)
-    predict_turns(rehearsal, later)
-    plan = build_plan(cluster, rehearsal, mesh=Mesh.title, targets=targets)
+        refuse_spread([(x.phase, x.node, x.title) for x in dry_run.changes], cluster, targets)
+    predict_turns(dry_run, later)
+    plan = build_plan(cluster, dry_run, mesh=Mesh.title, targets=targets)
     return after, replace(with_order(plan, after.plan), accounts=list_accounts(cluster, after))
 
 

@@ -110,8 +110,8 @@ class FindCloudResources:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Find the resources. Raises KubernetesError if no control-plane node is left."""
-        look = partial(find, self.drivers, cluster=cluster.spec.name)
-        self.report((yield api_order("find load balancers and volumes", None, cluster, look, changes=False)))
+        search = partial(find, self.drivers, cluster=cluster.spec.name)
+        self.report((yield api_order("find load balancers and volumes", None, cluster, search, changes=False)))
         return cluster
 
 

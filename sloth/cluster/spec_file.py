@@ -19,8 +19,8 @@ def read_draft() -> dict[str, bytes]:
 
     Paths and the lock file are still resolved relative to the real files.
     """
-    place = os.environ.get(DRAFT)
-    contents = json.loads(Path(place).read_bytes()) if place else {}
+    path = os.environ.get(DRAFT)
+    contents = json.loads(Path(path).read_bytes()) if path else {}
     return {name: b64decode(content) for name, content in contents.items()}
 
 

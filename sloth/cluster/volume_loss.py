@@ -137,8 +137,8 @@ def _with_wal_end(context: RunContext, view: VolumeView) -> VolumeView:
     if view.lacks_key or view.backup == view.backup_of_former:
         return view
     try:
-        place = open_location(context.options, context.loaded)
-        choice = search_copies(place, context.record, [view.volume.id]).choose(view.volume)
+        location = open_location(context.options, context.loaded)
+        choice = search_copies(location, context.record, [view.volume.id]).choose(view.volume)
     except Interrupted:
         raise
     except SlothError as error:

@@ -104,9 +104,9 @@ def add_pool(document: Edited, name: str) -> None:
 
 
 def _drop_hosts(pool: str, indexes: Sequence[int], document: Edited) -> None:
-    place = _find_pool(document, pool)
+    path = _find_pool(document, pool)
     for at in reversed(indexes):
-        document.drop((*place, "hosts", at))
+        document.drop((*path, "hosts", at))
 
 
 def _find_pool(document: Edited, name: str) -> Place:

@@ -72,11 +72,11 @@ def _has_value(loaded: Loaded, name: str, path: Sequence[str]) -> bool:
 
 def _drop_value(document: Edited, name: str, path: Sequence[str]) -> None:
     at = None if isinstance(document.get(*_ADDONS), dict) else _find_entry(document, name)
-    place = (*_ADDONS, name if at is None else at, "values", *path)
-    if list(document.get(*place[:-1]) or ()) == [place[-1]]:
-        document.put(place[:-1], {})  # a key with nothing below it would be null
+    full_path = (*_ADDONS, name if at is None else at, "values", *path)
+    if list(document.get(*full_path[:-1]) or ()) == [full_path[-1]]:
+        document.put(full_path[:-1], {})  # a key with nothing below it would be null
     else:
-        document.drop(place)
+        document.drop(full_path)
 
 
 def disable_addon(loaded: Loaded, name: str, *, is_default: bool) -> Edit:

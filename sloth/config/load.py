@@ -223,8 +223,8 @@ def file_bytes(name: str) -> bytes:
         with FilePath(name).open("rb") as stream:
             return stream.read(MAX_BYTES + 1)
     except FileNotFoundError:
-        look = advise_other_path(FilePath(name))
-        hint = advise_first_spec(look) if FilePath(name).name == "sloth.yaml" and look == CORRECT_PATH else look
+        path_hint = advise_other_path(FilePath(name))
+        hint = advise_first_spec(path_hint) if FilePath(name).name == "sloth.yaml" and path_hint == CORRECT_PATH else path_hint
         raise ConfigError("config/no-file", f"file not found: {name}", where=name, hint=hint) from None
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else str(error)

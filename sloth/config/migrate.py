@@ -35,11 +35,11 @@ def _rename_fields(content: bytes, name: str) -> tuple[bytes, list[str]]:
 
     def rename(document: Edited) -> None:
         for use in sorted(uses, key=lambda use: use.mark, reverse=True):  # a key before the keys above it, which its path names
-            place = (*parents[use.mark], use.rename.old)
+            field_path = (*parents[use.mark], use.rename.old)
             if use.rename.new:
-                document.rename(place, use.rename.new)
+                document.rename(field_path, use.rename.new)
             else:
-                document.drop(place)
+                document.drop(field_path)
         if read(document.text.encode(), name).plain() != wanted.plain():
             raise ValueError("the edit would change more, as through an alias (`*name`) or by leaving a section empty")
 

@@ -23,8 +23,8 @@ def with_secret_files(tree: Tree, folder: FilePath, warn: Callable[[str], None],
     if takes_reference(path) and len(tree.value) == 1:
         ((kind, child),) = tree.value.items()
         if isinstance(child.value, str):
-            place = next_to_spec({kind: child.value}, folder, lambda text: warn(f"{child.mark}: {text}"))[kind]
-            return replace(tree, value={kind: replace(child, value=place)})
+            resolved = next_to_spec({kind: child.value}, folder, lambda text: warn(f"{child.mark}: {text}"))[kind]
+            return replace(tree, value={kind: replace(child, value=resolved)})
     return replace(tree, value={name: with_secret_files(x, folder, warn, (*path, name)) for name, x in tree.value.items()})
 
 

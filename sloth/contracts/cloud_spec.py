@@ -147,7 +147,7 @@ class CloudSpec(Provider):
 
     def places(self, spec: ClusterSpec) -> tuple[str, ...]:
         """Return the distinct locations that the spec uses at this cloud, starting with the provider's default locations."""
-        of_pools = (place for pool in self.pools(spec) for place in self.choices(spec, pool, "location"))
+        of_pools = (location for pool in self.pools(spec) for location in self.choices(spec, pool, "location"))
         return tuple(dict.fromkeys([*words(self.options(spec).get("location")), *of_pools]))
 
     def region(self, location: str) -> str:
@@ -209,12 +209,12 @@ class CloudSpec(Provider):
         for pool in self.pools(spec):
             node = f"{spec.name}-{pool.name}-{pool.most}"  # the longest node name in the pool
             balanced = pool.role == "control-plane" and spec.kubernetes.load_balancer == "provider"
-            places = self.choices(spec, pool, "location") if balanced else ()
+            locations = self.choices(spec, pool, "location") if balanced else ()
             made = {
                 "server": [node],
                 "address": [f"{node}-address"],
                 "volume": [f"{node}-{volume['name']}" for volume in pool.options.get("volumes") or ()],
-                "balancer": [f"{spec.name}-balancer-{place}" for place in places],
+                "balancer": [f"{spec.name}-balancer-{location}" for location in locations],
             }
             for kind, (pattern, rule) in self.names.items():
                 if bad := next((name for name in made[kind] if not re.fullmatch(pattern, name)), ""):
@@ -227,8 +227,8 @@ class CloudSpec(Provider):
                     )
 
     def _of_places(self, spec: ClusterSpec) -> Iterator[ConfigError]:
-        places = self.places(spec)
-        if self.first_zone and (region := next((place for place in places if place[-1:].isdigit()), "")):
+        locations = self.places(spec)
+        if self.first_zone and (region := next((location for location in locations if location[-1:].isdigit()), "")):
             own = next((pool.name for pool in self.pools(spec) if region in words(pool.options.get("location"))), "")
             yield ConfigError(
                 "cloud/network-zone",
@@ -237,14 +237,14 @@ class CloudSpec(Provider):
                 hint=f"use a zone such as {region}{self.first_zone}",
             )
             return
-        regions = [*dict.fromkeys(filter(None, (self.home(spec) if places else "", *map(self.region, places))))]
+        regions = [*dict.fromkeys(filter(None, (self.home(spec) if locations else "", *map(self.region, locations))))]
         if len(regions) > 1:
-            first = [place for place in places if self.region(place) == regions[0]] or [f"a location in {regions[0]}"]
+            first = [location for location in locations if self.region(location) == regions[0]] or [f"a location in {regions[0]}"]
             asked = self.options(spec).get("region")
             field = f"; spec.providers.{self.name}.region is {asked}" if asked else ""
             yield ConfigError(
                 "cloud/network-zone",
-                f"{self.name}: {', '.join(sorted(places))} cannot share a private network",
+                f"{self.name}: {', '.join(sorted(locations))} cannot share a private network",
                 detail=f"they are in {', '.join(regions)}; a network at {self.name} cannot span these{field}",
                 where="spec.pools",
                 hint=f"use locations of {regions[0]} only: {', '.join(first)}",

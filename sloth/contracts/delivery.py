@@ -52,9 +52,9 @@ def _binary(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     else:
         have = f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {stamp} ]'
     folder = quote(str(PurePosixPath(path).parent))
-    place = f'chmod 755 "$part" && sync "$part" && mv -fT "$part" {quote(path)} && {remember}'
+    install = f'chmod 755 "$part" && sync "$part" && mv -fT "$part" {quote(path)} && {remember}'
     known = f"if {_right(artifact, quote(path))}; then {remember}; exit; fi"
-    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_fetch(artifact, delivery)}\n{place}"
+    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_fetch(artifact, delivery)}\n{install}"
     return [replace(_do(f"install {path}", text, have, artifact), installs=path)]
 
 

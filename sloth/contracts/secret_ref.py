@@ -68,17 +68,17 @@ def next_to_spec(ref: Mapping[str, Any], folder: Path, warn: Callable[[str], Non
 
     If the file exists only in the current directory, it is still read from there.
     """
-    ((kind, place),) = ref.items()
-    if kind not in ("file", "sops") or place.startswith(("/", "~")):
+    ((kind, source),) = ref.items()
+    if kind not in ("file", "sops") or source.startswith(("/", "~")):
         return ref
-    name = place.rpartition("#")[0] if kind == "sops" else place
+    name = source.rpartition("#")[0] if kind == "sops" else source
     there, here = os.path.exists(folder / name), os.path.exists(name)
     if here and not there:
         warn(f"the secret's file {name} is not next to the spec, so that of the current directory is used")
         return ref
     if here and not os.path.samefile(folder / name, name):
         warn(f"the secret's file {name} is read next to the spec, not in the current directory")
-    return {kind: f"{folder}/{place}"}
+    return {kind: f"{folder}/{source}"}
 
 
 def _read(ref: Mapping[str, Any]) -> str:
@@ -136,15 +136,15 @@ def _from_file(name: str) -> str:
     return _require_text(text, f"the secret's file {name}")
 
 
-def _from_sops(place: str) -> str:
+def _from_sops(source: str) -> str:
     """Decrypt a value from a SOPS file by running `sops`. `#db.password` selects the key `password` inside `db`.
 
     The syntax of `--extract` is described in that option's help text, in cmd/sops/main.go of getsops/sops.
     """
-    file, _, key = place.rpartition("#")
+    file, _, key = source.rpartition("#")
     if not file or not re.fullmatch(_SOPS_KEY, key):
         raise CredentialsError(
-            "credentials/reference", f"`{place}` is not FILE#KEY", hint="write `sops: secrets.yaml#token`, or `#db.password`"
+            "credentials/reference", f"`{source}` is not FILE#KEY", hint="write `sops: secrets.yaml#token`, or `#db.password`"
         )
     steps = key if key.startswith("[") else "".join(f"[{step}]" if step.isdigit() else f'["{step}"]' for step in key.split("."))
     return _from_command(["sops", "--decrypt", "--extract", steps, str(Path(file).expanduser().absolute())])

@@ -35,12 +35,12 @@ _STRONGEST: tuple[Action, ...] = ("replace", "delete", "create", "import", "star
 _NODE_ACTIONS = ("create", "import", "start", "replace", "delete", "change", "unchanged")
 
 
-def build_plan(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Collection[str] = ()) -> UpPlan:
+def build_plan(cluster: Cluster, dry_run: Rehearsal, *, mesh: str, targets: Collection[str] = ()) -> UpPlan:
     """Build a plan from the results of a dry run. `mesh` is the title of the phase that updates the WireGuard peers."""
-    plan, steps = cluster.plan, rehearsal.changes
+    plan, steps = cluster.plan, dry_run.changes
     if all(step.title in MESH_TEST for step in steps):  # the mesh test changes nothing, and it runs after every reboot
         steps = []
-    machines = [change for change in rehearsal.machines if change.action != "keep"]
+    machines = [change for change in dry_run.machines if change.action != "keep"]
     born = {x.node for x in machines if x.kind == SERVER and x.action in ("create", "replace", "import")}
     coming = {*plan.add, *born}
     new = [lease.name for lease in plan.leases if lease.name in coming]
@@ -57,7 +57,7 @@ def build_plan(cluster: Cluster, rehearsal: Rehearsal, *, mesh: str, targets: Co
             for lease in plan.leases
         ],
         machines=machines,
-        drift=[change for change in rehearsal.machines if change.action == "keep" and change.cause],
+        drift=[change for change in dry_run.machines if change.action == "keep" and change.cause],
         mesh=MeshChange(new=new, gone=gone, peers=_peers(cluster, steps, mesh, coming)),
         objects=_objects(cluster, born),
         steps=[PlannedStep(phase=step.phase, node=step.node, title=step.title, predicted=step.predicted) for step in steps],

@@ -75,37 +75,37 @@ class Rehearsal:
 
 def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
     """Wrap adapters so that they change nothing, and collect the predicted changes."""
-    rehearsal = Rehearsal()
+    dry_run = Rehearsal()
 
     def emit(event: Event) -> None:
-        rehearsal.hear(event)
+        dry_run.hear(event)
         adapters.emit(event)
 
     made: dict[str, RehearsalMachines] = {}
 
     def machines(provider: str) -> Machines:
         if provider not in made:
-            made[provider] = RehearsalMachines(adapters.machines(provider), rehearsal, emit, provider)
+            made[provider] = RehearsalMachines(adapters.machines(provider), dry_run, emit, provider)
         return made[provider]
 
     def plan_line(title: str) -> None:
-        emit(Event(kind="step-finished", phase=rehearsal.phase, title=title, changed=True, predicted=True))
+        emit(Event(kind="step-finished", phase=dry_run.phase, title=title, changed=True, predicted=True))
 
     dns, service = adapters.dns, adapters.service
     return (
         replace(
             adapters,
             dns=(lambda name, options: RehearsalDns(dns(name, options), plan_line)) if dns else None,
-            transport=RehearsalTransport(adapters.transport, rehearsal.exists),
+            transport=RehearsalTransport(adapters.transport, dry_run.exists),
             state=RehearsalState(adapters.state),
             machines=machines,
-            service=(lambda: RehearsalService(service(), rehearsal)) if service else None,
+            service=(lambda: RehearsalService(service(), dry_run)) if service else None,
             emit=emit,
             journal=NoJournal(),
             rehearsing=True,
-            is_predicted=lambda node: not rehearsal.exists(node),
+            is_predicted=lambda node: not dry_run.exists(node),
         ),
-        rehearsal,
+        dry_run,
     )
 
 

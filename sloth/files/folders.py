@@ -40,7 +40,7 @@ def folder_exists(path: Path) -> bool:
             return True
         raise NotADirectoryError(errno.ENOTDIR, "not a directory", str(path))
     except FileNotFoundError:
-        place = next(each for each in (path, *path.parents) if each.is_symlink() or each.exists())
-        if not place.exists():
-            raise FileNotFoundError(errno.ENOENT, "the link's target does not exist", str(place)) from None
+        nearest_existing = next(each for each in (path, *path.parents) if each.is_symlink() or each.exists())
+        if not nearest_existing.exists():
+            raise FileNotFoundError(errno.ENOENT, "the link's target does not exist", str(nearest_existing)) from None
         return False

@@ -45,11 +45,11 @@ def refusal(error: OSError, places: Iterable[Path] = ()) -> MachinesError | None
     return MachinesError(code, f"{summary}: {where}" if where else summary, hint=hint.replace("{there}", there), where=where)
 
 
-def _fullest(places: Iterable[Path]) -> str:
+def _fullest(folders: Iterable[Path]) -> str:
     """Return the first directory whose disk is almost full, or "". A failed write does not report where it failed."""
-    for place in (*places, Path(tempfile.gettempdir()), Path()):
-        if shutil.disk_usage(nearest(place)).free < _ROOM:
-            return str(place)
+    for folder in (*folders, Path(tempfile.gettempdir()), Path()):
+        if shutil.disk_usage(nearest(folder)).free < _ROOM:
+            return str(folder)
     return ""
 
 

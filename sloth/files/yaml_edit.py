@@ -151,13 +151,13 @@ class Edited:
     def _data(self) -> Any:
         return self._root.data() if self._root else None
 
-    def _above(self, place: Place) -> _Node:
+    def _above(self, path: Place) -> _Node:
         node = self._root
-        for step in place[:-1]:
+        for step in path[:-1]:
             at = node.find(step) if node else -1
             node = node.inner[at] if node and at >= 0 else None
         if node is None or node.kind not in ("list", "map"):
-            raise ValueError(f"{'.'.join(map(str, place[:-1]))} is an alias (`*name`), or is not a list or mapping")
+            raise ValueError(f"{'.'.join(map(str, path[:-1]))} is an alias (`*name`), or is not a list or mapping")
         return node
 
     def _accept(self, new: str, change: Callable[[Any], Any]) -> None:
@@ -233,8 +233,8 @@ def _key(step: str | int) -> Any:
     return step if isinstance(step, int) else (_STR, step)
 
 
-def _inside(whole: Any, place: Place) -> Any:
-    for step in place[:-1]:
+def _inside(whole: Any, path: Place) -> Any:
+    for step in path[:-1]:
         whole = whole[_key(step)]
     return whole
 

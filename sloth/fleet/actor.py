@@ -35,8 +35,8 @@ class Actor:
         if self.token is None:
             return replace(connection, acting_as=self.acting_as or connection.acting_as, author=self.name)
         # Only what says where the cluster is: a client certificate would win over the token.
-        place = ("server", "ca", "insecure", "tls_server_name", "proxy", "namespace", "name", "route", "patience")
-        return Connection(**{name: getattr(connection, name) for name in place}, token=self.token, author=self.name)
+        server_fields = ("server", "ca", "insecure", "tls_server_name", "proxy", "namespace", "name", "route", "patience")
+        return Connection(**{name: getattr(connection, name) for name in server_fields}, token=self.token, author=self.name)
 
 
 OWNER = Actor()

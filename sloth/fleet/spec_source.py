@@ -80,9 +80,9 @@ def _search_spec(options: Options, cluster: str) -> tuple[SpecPlace, Loaded] | N
         and (loaded := load_files(options, [each.absolute() for each in options.files], options.env)).spec.name == cluster
     ):
         return SpecPlace(loaded.files, str(Path.cwd())), loaded
-    place = find_place(data_root(options), cluster)
-    if place and (loaded := load_files(options, place.files)).spec.name == cluster:
-        return place, loaded
+    location = find_place(data_root(options), cluster)
+    if location and (loaded := load_files(options, location.files)).spec.name == cluster:
+        return location, loaded
     with suppress(ConfigError):
         if nearest := find_nearest_spec():
             folder = nearest.parent.resolve()

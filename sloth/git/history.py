@@ -58,9 +58,9 @@ class History:
 
     def is_same_project(self, other: History) -> bool:
         """Return whether both histories belong to the same directory of the same repository."""
-        places = {run_git(each.folder, "rev-parse", "--show-prefix") for each in (self, other)}
+        prefixes = {run_git(each.folder, "rev-parse", "--show-prefix") for each in (self, other)}
         remotes = {try_git(each.folder, "remote", "get-url", "origin").stdout.rpartition(b"@")[2] for each in (self, other)}
-        return len(places) == 1 and (not set(self.commits).isdisjoint(other.commits) or (len(remotes) == 1 and all(remotes)))
+        return len(prefixes) == 1 and (not set(self.commits).isdisjoint(other.commits) or (len(remotes) == 1 and all(remotes)))
 
 
 def read_history(folder: Path | None) -> History | None:

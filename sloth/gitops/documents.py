@@ -58,33 +58,33 @@ def _edit(text: str, old: Object, new: Object) -> str:
     return document.text
 
 
-def _change(document: Edited, place: Place, old: Any, new: Any) -> None:
+def _change(document: Edited, path: Place, old: Any, new: Any) -> None:
     if isinstance(old, dict) and isinstance(new, dict) and old and new:
         for key, value in new.items():
             if key in old:
-                _change(document, (*place, key), old[key], value)
+                _change(document, (*path, key), old[key], value)
             else:
-                document.put((*place, key), value)
+                document.put((*path, key), value)
         for key in old.keys() - new.keys():
-            document.drop((*place, key))
+            document.drop((*path, key))
     elif isinstance(old, list) and isinstance(new, list) and old and new:
-        _change_list(document, place, old, new)
+        _change_list(document, path, old, new)
     elif old != new:
-        document.put(place, new)
+        document.put(path, new)
 
 
-def _change_list(document: Edited, place: Place, old: list[Any], new: list[Any]) -> None:
+def _change_list(document: Edited, path: Place, old: list[Any], new: list[Any]) -> None:
     """Edit a YAML list from `old` to `new`. Removed items are dropped first, so that the other items keep their comments."""
     key = find_list_key(old, new)
     names = [each[key] if key else each for each in new]
     leaving = [at for at, each in enumerate(old) if (each[key] if key else each) not in names][: max(0, len(old) - len(new))]
     for at in reversed(leaving):
-        document.drop((*place, at))
+        document.drop((*path, at))
     left = [each for at, each in enumerate(old) if at not in leaving]
     for at, value in enumerate(new):
         if at < len(left):
-            _change(document, (*place, at), left[at], value)
+            _change(document, (*path, at), left[at], value)
         else:
-            document.put((*place, at), value)
+            document.put((*path, at), value)
     for at in reversed(range(len(new), len(left))):
-        document.drop((*place, at))
+        document.drop((*path, at))

@@ -173,8 +173,8 @@ def _patch(item: Object, change: PatchObject) -> Object:
     try:
         strategic = change.how == "strategic" and supports_strategic_merge(item)
         new: Object = keep_order(item, strategic_merge(item, patch)) if strategic else patched(item, patch)
-        if place := next(find_directives(new), ""):
-            raise PatchError(place, "the file lacks this field")
+        if path := next(find_directives(new), ""):
+            raise PatchError(path, "the file lacks this field")
     except PatchError as error:
         raise refuse_writing(f"the change of {item['kind']} {change.name} does not fit its file: {error}") from None
     return new

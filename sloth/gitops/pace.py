@@ -93,7 +93,7 @@ def find_interval(record: Record | None) -> float:
     clouds = [name for name in known if isinstance(registry.provider(name), Cloud)]
     if not (clouds or record.managed):
         return 0.0
-    parts = sum(1 + len(place.get("volumes", ())) for name in clouds for place in record.placements(name).values())
+    parts = sum(1 + len(placement.get("volumes", ())) for name in clouds for placement in record.placements(name).values())
     return max(_SHORTEST, parts * _PER_PART)
 
 

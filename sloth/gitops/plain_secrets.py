@@ -29,11 +29,11 @@ def refuse_plain_secrets(source: GitSource, edits: Mapping[str, Blob | None]) ->
             yield from ((name, *found) for found in _find_in_file(source.copy.read(blob), by_name=name in settings))
 
     known = {value for _, _, value in find_all({name: listed.get(name) for name in edits})}
-    places = list(dict.fromkeys(f"{name}: {place}" for name, place, value in find_all(edits) if value not in known))
-    if places:
+    locations = list(dict.fromkeys(f"{name}: {location}" for name, location, value in find_all(edits) if value not in known))
+    if locations:
         hint = "use a secret reference in the spec; for manifests, a SealedSecret or an ExternalSecret"
         summary = "this change has secrets in plain text; nothing was pushed"
-        raise UsageError("git/plain-secret", summary, detail="\n".join(places[:20]), hint=hint)
+        raise UsageError("git/plain-secret", summary, detail="\n".join(locations[:20]), hint=hint)
 
 
 def _find_in_file(content: bytes, *, by_name: bool) -> Iterator[tuple[str, str]]:

@@ -129,7 +129,7 @@ def _keep_plan(options: Options, cluster: str, label: str, waiting: Waiting) -> 
     from sloth.fleet.plans.store import PlanStore
     from sloth.fleet.scope import open_only
 
-    mend = Mend(title=f"Apply {label}", changes=(RunOperation(verb="reconcile"),))
+    fix = Mend(title=f"Apply {label}", changes=(RunOperation(verb="reconcile"),))
     marks = [list_marks(Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest]))]
     for kept in PlanStore(data_root(options)).list():
         if (kept.origin.name, kept.marks) == (cluster, marks):
@@ -137,7 +137,7 @@ def _keep_plan(options: Options, cluster: str, label: str, waiting: Waiting) -> 
 
     async def keep() -> Plan:
         async with open_only(replace(options, files=(), env=""), "record", cluster) as scope:
-            return await propose(scope, mend, via="reconcile")
+            return await propose(scope, fix, via="reconcile")
 
     return asyncio.run(keep())
 

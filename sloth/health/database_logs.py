@@ -141,7 +141,9 @@ def _list_databases(view: View) -> list[_Database]:
 
 def _find_down_times(view: View) -> dict[str, int]:
     """Map the PVCs on nodes that neither Kubernetes nor sloth can reach to the time at which Kubernetes noticed that."""
-    silent = {name: node.silent_since for name, node in known_to_kubernetes(view).items() if node.silent_since}
-    times = {name: int(datetime.fromisoformat(since).timestamp()) for name, since in silent.items() if not view.answered(name)}
+    unreachable = {name: node.silent_since for name, node in known_to_kubernetes(view).items() if node.silent_since}
+    times = {
+        name: int(datetime.fromisoformat(since).timestamp()) for name, since in unreachable.items() if not view.answered(name)
+    }
     local = [claim.volume for claim in read_claims(view) or () if len(claim.volume.nodes) == 1] if times else []
     return {volume.claim: times.get(volume.nodes[0], 0) for volume in local}

@@ -99,10 +99,10 @@ def _check_keepalives(view: View) -> Iterator[Finding]:
 
 def list_reported_pairs(view: View, *prefixes: str) -> list[tuple[str, str]]:
     """List the pairs of which an end has a fact `PREFIX + PEER`, in the order of the nodes."""
-    place = {name: number for number, name in enumerate(view.names)}
+    index = {name: number for number, name in enumerate(view.names)}
     found: set[tuple[int, int]] = set()
-    for name, own in place.items():
-        peers = (place[peer] for prefix in prefixes for peer in view.fact(name).below(prefix) if peer in place)
+    for name, own in index.items():
+        peers = (index[peer] for prefix in prefixes for peer in view.fact(name).below(prefix) if peer in index)
         found.update((min(own, peer), max(own, peer)) for peer in peers if peer != own)
     return [(view.names[one], view.names[other]) for one, other in sorted(found)]
 
@@ -172,11 +172,11 @@ def _relays(view: View) -> Iterator[Finding]:
 
 def relayed_pairs(view: View) -> dict[tuple[str, str], tuple[str, str]]:
     """Map each relayed pair, in node order, to its relay and the reason. Unreachable pairs only try a relay, and are omitted."""
-    nodes, place, found = {node.name: node for node in view.nodes}, {name: n for n, name in enumerate(view.names)}, {}
+    nodes, index, found = {node.name: node for node in view.nodes}, {name: n for n, name in enumerate(view.names)}, {}
     for name, node in nodes.items():
         for peer, relay in view.fact(name).below("mesh.relay.").items():
             if peer in nodes and not _either(view, _SILENT, name, peer):
-                pair = (name, peer) if place[name] < place[peer] else (peer, name)
+                pair = (name, peer) if index[name] < index[peer] else (peer, name)
                 found[pair] = (relay, _explain_relay(view, node, nodes[peer]))
     return found
 
@@ -205,8 +205,8 @@ def all_pairs(view: View) -> Iterator[dict[str, Any]]:
     for one, other in combinations(view.names, 2):
         ends = [(a, b) for a, b in ((one, other), (other, one)) if view.fact(a).get("mesh.applied") == "ok"]
         path, narrow = _either(view, "mesh.path.", one, other).split(), _either(view, "mesh.narrow.", one, other)
-        silent = any(view.fact(a).get(_SILENT + b) for a, b in ends)
-        answers = not silent if silent or path or narrow or any(_tried(view, a, b) for a, b in ends) else None
+        unreachable = any(view.fact(a).get(_SILENT + b) for a, b in ends)
+        answers = not unreachable if unreachable or path or narrow or any(_tried(view, a, b) for a, b in ends) else None
         relay, why = relayed.get((one, other), (None, None))
         yield {
             "nodes": [one, other],

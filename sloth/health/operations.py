@@ -45,19 +45,19 @@ def check_unfinished(view: View) -> Iterator[Finding]:
 
 def describe_goal(record: Record) -> str:
     """Describe what remains of a pending change of nodes; "" if there is none."""
-    goal = record.goal or Goal()
-    going = [name for name, node in record.nodes.items() if node.leaving or node.successors or name in goal.spares]
+    pending = record.goal or Goal()
+    going = [name for name, node in record.nodes.items() if node.leaving or node.successors or name in pending.spares]
     left = {
-        "to replace": goal.replace,
-        "to add": [name for name in goal.add if not record.node(name).is_complete],
-        "to remove": [name for name in going if name not in goal.replace],
+        "to replace": pending.replace,
+        "to add": [name for name in pending.add if not record.node(name).is_complete],
+        "to remove": [name for name in going if name not in pending.replace],
     }
     parts = [f"{what}: {name_some(names)}" for what, names in left.items() if names]
     if not parts and (not record.goal or record.failed_deploys):  # another `up` would only repeat a failed deploy
         return ""
-    if goal.replace or going:
+    if pending.replace or going:
         parts.append("`sloth nodes uncordon NODE` keeps one that is still a member")
-    return "; ".join([f"{goal.title if record.goal else 'a change of nodes'} is not finished", *parts])
+    return "; ".join([f"{pending.title if record.goal else 'a change of nodes'} is not finished", *parts])
 
 
 def ask_for_restores(kubectl: str) -> str:

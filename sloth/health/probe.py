@@ -148,10 +148,10 @@ def _list_links(view: View) -> list[Link]:
     relayed, links = relayed_pairs(view), []
     for one, other in answers or list_reported_pairs(view, "ping.", "mesh.silent."):
         measured = gauges.measure_round_trip(view, one, other)
-        silent = view.fact(one).get(f"mesh.silent.{other}") or view.fact(other).get(f"mesh.silent.{one}")
-        if answers or silent or measured is not None:
+        unreachable = view.fact(one).get(f"mesh.silent.{other}") or view.fact(other).get(f"mesh.silent.{one}")
+        if answers or unreachable or measured is not None:
             relay, why = relayed.get((one, other), (None, None))
-            answered = answers.get((one, other), not silent)
+            answered = answers.get((one, other), not unreachable)
             links.append(Link(nodes=(one, other), answers=answered, milliseconds=measured, relay=relay, why=why))
     return links
 

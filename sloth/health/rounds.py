@@ -62,12 +62,12 @@ def describe_rounds(view: View) -> Rounds | None:
 
 def summarize_rounds(view: View) -> str:
     """Summarize the last maintenance run and the next window in part of a line; "" if the cluster has no maintenance runs."""
-    rounds = describe_rounds(view)
-    if rounds is None:
+    runs = describe_rounds(view)
+    if runs is None:
         return ""
-    parts = [_describe_last(view, rounds.last_round) if rounds.last_round else "no maintenance run yet"]
-    if rounds.next_window:
-        parts.append(time.strftime("next window %a %d %b %H:%M UTC", time.gmtime(rounds.next_window)))
+    parts = [_describe_last(view, runs.last_round) if runs.last_round else "no maintenance run yet"]
+    if runs.next_window:
+        parts.append(time.strftime("next window %a %d %b %H:%M UTC", time.gmtime(runs.next_window)))
     return ", ".join(parts)
 
 

@@ -56,8 +56,8 @@ def apply(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant)
     if rotation.stage not in _WORK:
         return
     if node.name == cluster.control_plane[0].name:
-        look = Ask(title="read the installed CAs", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
-        if not (yield from run_step(look)).ok:
+        check = Ask(title="read the installed CAs", run=_has(rotation, paths(variant, "crt")["server"]), check=False)
+        if not (yield from run_step(check)).ok:
             yield _load(rotation, variant)
     token = variant.server_token if node.is_control_plane else variant.agent_token
     renewal = [_renew_listener(variant)] if node.is_control_plane else []

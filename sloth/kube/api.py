@@ -105,10 +105,10 @@ class _Placed(Protocol):
 
 def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str:
     """Return the namespace of a single object. Raises UsageError for `*`."""
-    place: str = client.place(resource, namespace)
-    if place == EVERYWHERE:
+    resolved: str = client.place(resource, namespace)
+    if resolved == EVERYWHERE:
         raise UsageError("kube/no-namespace", f"a {resource.kind} needs a namespace", hint="--namespace NAME")
-    return place
+    return resolved
 
 
 def replaced_lists(patch: Any, path: str = "") -> list[str]:

@@ -70,9 +70,11 @@ class Calls:
         """The request for a pod's log, for `client.open`."""
         pods = match(BUILTIN, "pods")
         assert pods  # noqa: S101  it is built in
-        place = one_place(self._client, pods, namespace)
+        pod_namespace = one_place(self._client, pods, namespace)
         yield from ()
-        return Request("GET", pods.path(place, named(pod), "log"), tuple(query), what=pods.words("log of", place, pod))
+        return Request(
+            "GET", pods.path(pod_namespace, named(pod), "log"), tuple(query), what=pods.words("log of", pod_namespace, pod)
+        )
 
 
 class KindCalls:

@@ -111,8 +111,8 @@ class Informer:
         STOP.set(self._stop)
         try:
             resource = self._client.resource(self._kind)
-            place = self._client.place(resource, self._namespace)
-            machine = Watch(resource, place, self._select, self._client.transport.policy)
+            scope = self._client.place(resource, self._namespace)
+            machine = Watch(resource, scope, self._select, self._client.transport.policy)
             for event in self._client.follow(machine, self._stop, self._opened):
                 self._take(event)
         except Stopped:

@@ -156,8 +156,8 @@ class AsyncInformer:
     async def _work(self) -> None:
         try:
             resource = await self._client.resource(self._kind)
-            place = self._client.place(resource, self._namespace)
-            machine = Watch(resource, place, self._select, self._client.transport.policy)
+            scope = self._client.place(resource, self._namespace)
+            machine = Watch(resource, scope, self._select, self._client.transport.policy)
             async with aclosing(self._client.follow(machine, opened=lambda body: self._first.set())) as events:
                 count = 0
                 async for event in events:

@@ -97,9 +97,11 @@ class Kubeconfig(msgspec.Struct):
             self._check_cluster(cluster)
         if user and user not in self.users:
             raise self._unknown("user", user, self.users)
-        place = namespace or entry.get("namespace") or "default"
+        default_namespace = namespace or entry.get("namespace") or "default"
         fields = overrides.of_cluster(self.clusters.get(cluster, {}))
-        found = connection_of(chosen or cluster or fields["server"], fields, overrides.of_user(self.users.get(user, {})), place)
+        found = connection_of(
+            chosen or cluster or fields["server"], fields, overrides.of_user(self.users.get(user, {})), default_namespace
+        )
         if overrides.user and not (found.token or found.client_certificate or found.username):
             raise broken(found.name, "these credentials are incomplete, or would be sent without TLS: use an https:// address")
         if found.oidc:  # renewed tokens are written to its file

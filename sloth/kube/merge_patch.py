@@ -42,13 +42,13 @@ def patched(item: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]
     return found
 
 
-def common(one: Mapping[str, Any], other: Mapping[str, Any], place: str = "") -> list[str]:
+def common(one: Mapping[str, Any], other: Mapping[str, Any], prefix: str = "") -> list[str]:
     """Return the paths of the fields that both patches set to different values."""
     found: list[str] = []
     for key in one.keys() & other.keys():
         mine, theirs = one[key], other[key]
         if isinstance(mine, dict) and isinstance(theirs, dict):
-            found += common(mine, theirs, f"{place}{key}.")
+            found += common(mine, theirs, f"{prefix}{key}.")
         elif not is_same(mine, theirs):
-            found.append(f"{place}{key}")
+            found.append(f"{prefix}{key}")
     return sorted(found)

@@ -142,8 +142,8 @@ class Clients:
     def _take(self, connection: Connection) -> _Kept:
         key = connection.key()
         with self._lock:
-            turn = self._making.setdefault(key, threading.Lock())
-        with turn:  # one thread makes it, the others of this key wait; those of other keys do not
+            key_lock = self._making.setdefault(key, threading.Lock())
+        with key_lock:  # one thread makes it, the others of this key wait; those of other keys do not
             why = self._why_not(key)
             if why:
                 self._close(self._out(key, why))

@@ -54,8 +54,8 @@ class Request(msgspec.Struct, frozen=True):
     def describe(self) -> str:
         """The request in words, for failures: `get pods default/web`."""
         subject = subject_of(self)
-        place = "/".join(filter(None, (subject.namespace, subject.name)))
-        return self.what or (f"{subject.verb} {subject.kind} {place}".rstrip() if subject.kind else self.target)
+        qualified_name = "/".join(filter(None, (subject.namespace, subject.name)))
+        return self.what or (f"{subject.verb} {subject.kind} {qualified_name}".rstrip() if subject.kind else self.target)
 
     def with_headers(self, more: Mapping[str, str]) -> Self:
         """Return a copy of the request with additional headers."""

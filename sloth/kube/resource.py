@@ -48,8 +48,8 @@ class Resource(msgspec.Struct, frozen=True):
 
     def words(self, verb: str, namespace: str = "", name: str = "") -> str:
         """A request in words, for failures: `get pods default/web`."""
-        place = "/".join(part for part in (namespace if namespace != EVERYWHERE else "", name) if part)
-        return f"{verb} {self.full_name} {place}".rstrip()
+        qualified_name = "/".join(part for part in (namespace if namespace != EVERYWHERE else "", name) if part)
+        return f"{verb} {self.full_name} {qualified_name}".rstrip()
 
     def get_request(self, namespace: str, name: str, subresource: str = "") -> Request:
         """The request that reads one object."""

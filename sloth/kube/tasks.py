@@ -48,10 +48,10 @@ async def aside(work: Callable[P, T], *words: P.args, **settings: P.kwargs) -> T
 
 async def together(works: Sequence[Callable[[], Awaitable[T]]]) -> list[T]:
     """Run the functions concurrently, and return their results in order. Raises the first error."""
-    turn = asyncio.Semaphore(WIDE)
+    semaphore = asyncio.Semaphore(WIDE)
 
     async def one(work: Callable[[], Awaitable[T]]) -> T:
-        async with turn:
+        async with semaphore:
             return await work()
 
     return await asyncio.gather(*map(one, works))

@@ -207,7 +207,7 @@ def _sized(spec: ClusterSpec, pool: NodePool, catalogue: Catalogue, refused: Col
     sizes = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
     if faults := [*location_faults(request, catalogue), *([] if sizes else size_faults(request, catalogue))]:
         raise faults[0]
-    lacking = {size: [place for place in pool.locations if not is_offered(catalogue, size, place)] for size in sizes}
+    lacking = {size: [location for location in pool.locations if not is_offered(catalogue, size, location)] for size in sizes}
     offered = [size for size in sizes if not lacking[size]]
     if not offered:
         raise nowhere_fault(request, catalogue, sizes, lacking[sizes[0]])

@@ -48,9 +48,13 @@ class AddonSource:
 
     def read(self) -> Source:
         """Fetch the source, and read it as a chart or as manifests. Raises SlothError."""
-        place = self._fetch()
-        archive = place.is_file() and place.name.endswith((".tgz", ".tar.gz"))
-        return self._chart(place) if self.spec.chart or archive or (place / "Chart.yaml").is_file() else self._manifests(place)
+        source_path = self._fetch()
+        archive = source_path.is_file() and source_path.name.endswith((".tgz", ".tar.gz"))
+        return (
+            self._chart(source_path)
+            if self.spec.chart or archive or (source_path / "Chart.yaml").is_file()
+            else self._manifests(source_path)
+        )
 
     def _fetch(self) -> Path:
         spec = self.spec
@@ -59,9 +63,9 @@ class AddonSource:
         if spec.chart:
             if spec.has_local_chart or ("://" not in spec.chart and self.locate(spec.chart).exists()):
                 return self.locate(spec.chart)
-            place = self._downloads.chart()
-            self.pins.check(spec.chart, spec.version, place)
-            return place
+            chart_path = self._downloads.chart()
+            self.pins.check(spec.chart, spec.version, chart_path)
+            return chart_path
         if spec.git:
             return self._within(self._clone())
         if spec.oci:
@@ -73,15 +77,15 @@ class AddonSource:
         return self.locate(spec.path)
 
     def _within(self, root: Path) -> Path:
-        place = root / self.spec.path.lstrip("/")
-        if not (place.exists() and place.resolve().is_relative_to(root.resolve())):
+        subpath = root / self.spec.path.lstrip("/")
+        if not (subpath.exists() and subpath.resolve().is_relative_to(root.resolve())):
             raise ConfigError(
                 "addons/no-path",
                 f"{self.spec.name}: {self.spec.path} not found in its {'repository' if self.spec.git else 'artifact'}",
                 detail=f"it has: {', '.join(sorted(each.name for each in root.iterdir() if each.name != '.git'))}",
                 hint=f"correct `path` of `{self.spec.name}` in spec.addons",
             )
-        return place
+        return subpath
 
     def _clone(self) -> Path:
         """Clone the repository with the submodules it needs.
@@ -104,16 +108,16 @@ class AddonSource:
                 self._warnings.append(f"the submodule {path} cannot be fetched and is left out")
         return root
 
-    def _chart(self, place: Path) -> Source:
-        shared = self.spec_folder is not None and self.spec_folder.is_relative_to(place.resolve())
-        place = self._downloads.with_dependencies(place) if place.is_dir() else place
-        files = read_chart(place, shared_folder=shared)
+    def _chart(self, chart_path: Path) -> Source:
+        shared = self.spec_folder is not None and self.spec_folder.is_relative_to(chart_path.resolve())
+        chart_path = self._downloads.with_dependencies(chart_path) if chart_path.is_dir() else chart_path
+        files = read_chart(chart_path, shared_folder=shared)
         self._check_version(files)
         values = ChartValues(self.spec, self.locate, self.reveal)
         learn_secrets(values.content())
         return Source(
             digest=chart_digest(files, values.content()),
-            chart=HelmChart(self.spec, place.absolute(), files, values, self.cluster.artifacts.mirror),
+            chart=HelmChart(self.spec, chart_path.absolute(), files, values, self.cluster.artifacts.mirror),
             secrets=values.secrets,
             confidential=any(find_secrets(values.content())),
             warnings=self._warnings,
@@ -127,10 +131,12 @@ class AddonSource:
             if asked.count(".") > 1 and "x" not in asked.split(".") and found.removeprefix("v") != asked:
                 self._warnings.append(f"the spec says version {self.spec.version}, but its chart has {found}")
 
-    def _manifests(self, place: Path) -> Source:
+    def _manifests(self, source_path: Path) -> Source:
         spec = self.spec
-        rendered = any((place / name).is_file() for name in KUSTOMIZATIONS)
-        texts = [kustomize(str(place), self.cluster.artifacts.mirror)] if rendered else Sources(files=[str(place)]).read()
+        rendered = any((source_path / name).is_file() for name in KUSTOMIZATIONS)
+        texts = (
+            [kustomize(str(source_path), self.cluster.artifacts.mirror)] if rendered else Sources(files=[str(source_path)]).read()
+        )
         manifests = read(texts)
         for manifest in manifests:
             check_metadata(manifest.where, manifest.object["metadata"])

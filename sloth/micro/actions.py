@@ -133,15 +133,15 @@ class Action:
         """The arguments in path, query and headers. `segments` are the path's values, in order. Raises Fault (400, 422)."""
         if not self._in_head:
             return {}
-        places: dict[str, Fields] = {"query": parse_urlencoded(query, "query") if query else {}, "path": {}, "header": {}}
+        locations: dict[str, Fields] = {"query": parse_urlencoded(query, "query") if query else {}, "path": {}, "header": {}}
         for index, name in enumerate(self._placeholders):
-            places["path"][name] = [segments[index]]
+            locations["path"][name] = [segments[index]]
         for parameter in self._in_head:
             if parameter.place == "header" and parameter.key in headers:
-                places["header"][parameter.key] = [headers[parameter.key]]
-            elif parameter.many and parameter.key not in places["query"]:
-                self._refuse_misplaced_list(parameter, places["query"], headers)
-        return read_parameters(self._in_head, places)
+                locations["header"][parameter.key] = [headers[parameter.key]]
+            elif parameter.many and parameter.key not in locations["query"]:
+                self._refuse_misplaced_list(parameter, locations["query"], headers)
+        return read_parameters(self._in_head, locations)
 
     def _refuse_misplaced_list(self, parameter: Parameter, query: Fields, headers: Mapping[str, str]) -> None:
         """Refuse a list that was not sent as repeated query parameters, because an absent list often means "all".

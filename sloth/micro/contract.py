@@ -338,7 +338,7 @@ class _Reader:
                 if taken.setdefault(spot, name) != name:
                     self.mistakes.append(f"`{taken[spot]}` and `{name}` are both the {' '.join(spot).strip()}; make them one")
             yield parameter
-        if {"body", "form"} <= {place for place, _ in taken}:
+        if {"body", "form"} <= {location for location, _ in taken}:
             self.mistakes.append(f"`{taken['body', '']}` is the body, and so is the form; give it the marker Form()")
 
     def _read_parameter(self, given: inspect.Parameter, *, in_path: bool) -> Parameter:
@@ -365,30 +365,34 @@ class _Reader:
             self.mistakes += [f"{what} {reason}" for reason in reasons]
             return Parameter(name, name, "query", str)
         info = strip_metadata(types.type_info(kind))
-        place = self._choose_place(name, marker, in_path=in_path, is_text=is_simple(info))
-        if place == "form" and isinstance(info, (types.StructType, types.DataclassType)):
+        location = self._choose_place(name, marker, in_path=in_path, is_text=is_simple(info))
+        if location == "form" and isinstance(info, (types.StructType, types.DataclassType)):
             if marker.name or given.default is not REQUIRED:
                 self.mistakes.append(f"{what} stands for several fields of the form, so it has no name there and no default")
-            return Parameter(name, name, place, kind, members=tuple(self._read_members(info)))
-        return self._create_parameter(name, _choose_key(name, getattr(marker, "name", ""), place), place, kind, given.default)
+            return Parameter(name, name, location, kind, members=tuple(self._read_members(info)))
+        return self._create_parameter(
+            name, _choose_key(name, getattr(marker, "name", ""), location), location, kind, given.default
+        )
 
     def _read_pydantic(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
         name = given.name
         try:
             declared = PydanticType(kind, given.default)
-            place = self._choose_place(name, marker, in_path=in_path, is_text=not declared.is_list)
-            return declared.create_parameter(name, _choose_key(name, getattr(marker, "name", "") or declared.alias, place), place)
+            location = self._choose_place(name, marker, in_path=in_path, is_text=not declared.is_list)
+            return declared.create_parameter(
+                name, _choose_key(name, getattr(marker, "name", "") or declared.alias, location), location
+            )
         except TypeError as error:
             self.mistakes.append(f"`{name}` {error}")
             return Parameter(name, name, "query", str)
 
     def _choose_place(self, name: str, marker: Any, *, in_path: bool, is_text: bool) -> Place:
-        places: dict[type, Place] = {Header: "header", Query: "query", Body: "body", Form: "form"}
+        locations: dict[type, Place] = {Header: "header", Query: "query", Body: "body", Form: "form"}
         usual: Place = "body" if self.mark.method in ("POST", "PUT", "PATCH") and not is_text else "query"
-        place = "path" if in_path else next((places[it] for it in places if isinstance(marker, it)), usual)
-        if place in ("body", "form") and self.mark.method == "GET":
+        location = "path" if in_path else next((locations[it] for it in locations if isinstance(marker, it)), usual)
+        if location in ("body", "form") and self.mark.method == "GET":
             self.mistakes.append(f"`{name}` cannot be the body: GET has none")
-        return place
+        return location
 
     def _read_marker(self, what: str, kind: Any, *, in_path: bool) -> Any:
         markers = [note for note in list_notes(kind) if isinstance(note, MARKERS)]
@@ -415,19 +419,19 @@ class _Reader:
                 default = field.default_factory() if field.default_factory in (list, set) else msgspec.UNSET
             yield self._create_parameter(field.name, field.encode_name, "form", hints[field.name], default)
 
-    def _create_parameter(self, name: str, key: str, place: Place, kind: Any, default: Any) -> Parameter:
+    def _create_parameter(self, name: str, key: str, location: Place, kind: Any, default: Any) -> Parameter:
         info = strip_none(types.type_info(kind))
         is_list = isinstance(info, types.CollectionType)
-        has_files = place == "form" and find_class(getattr(info, "item_type", info)) is File
-        many = place in ("query", "form") and (is_many(info) or (has_files and is_list))
-        if place != "body" and not (is_simple(info) or kind is Any or many or has_files):
-            more = ", File, and a Struct or dataclass of those" if place == "form" else ""
-            self.mistakes.append(f"`{name}` is in the {place}, which takes only simple types such as str, int and UUID{more}")
-        return Parameter(name, key, place, kind, default, many)
+        has_files = location == "form" and find_class(getattr(info, "item_type", info)) is File
+        many = location in ("query", "form") and (is_many(info) or (has_files and is_list))
+        if location != "body" and not (is_simple(info) or kind is Any or many or has_files):
+            more = ", File, and a Struct or dataclass of those" if location == "form" else ""
+            self.mistakes.append(f"`{name}` is in the {location}, which takes only simple types such as str, int and UUID{more}")
+        return Parameter(name, key, location, kind, default, many)
 
 
-def _choose_key(name: str, alias: str, place: Place) -> str:
-    return (alias or name.replace("_", "-")).lower() if place == "header" else alias or name
+def _choose_key(name: str, alias: str, location: Place) -> str:
+    return (alias or name.replace("_", "-")).lower() if location == "header" else alias or name
 
 
 def _remove_provided(signature: inspect.Signature) -> inspect.Signature:

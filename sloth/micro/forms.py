@@ -15,13 +15,13 @@ MAX_FIELDS = 1000
 Fields = dict[str, list[Any]]  # texts, in which bytes that are not UTF-8 are surrogates, and files
 
 
-def parse_urlencoded(data: bytes, place: str) -> Fields:
+def parse_urlencoded(data: bytes, location: str) -> Fields:
     """Parse a query or a URL-encoded form. Raises Fault (400)."""
     text = data.decode(errors="surrogateescape")
     try:
         pairs = parse_qsl(text, keep_blank_values=True, errors="surrogateescape", max_num_fields=MAX_FIELDS)
     except ValueError:
-        raise _refuse_count(place) from None
+        raise _refuse_count(location) from None
     fields: Fields = {}
     for key, value in pairs:
         fields.setdefault(key, []).append(value)
@@ -59,8 +59,8 @@ def _quote(name: str) -> str:
     return '"' + name.translate({ord("\\"): "\\\\", ord('"'): '\\"', ord("\r"): "%0D", ord("\n"): "%0A"}) + '"'
 
 
-def _refuse_count(place: str) -> Fault:
-    return Fault(400, f"the {place} has more than {MAX_FIELDS} fields", code="malformed", field=place)
+def _refuse_count(location: str) -> Fault:
+    return Fault(400, f"the {location} has more than {MAX_FIELDS} fields", code="malformed", field=location)
 
 
 def _parse_multipart(data: bytes, content_type: str) -> Fields:

@@ -44,7 +44,7 @@ class Parameter:
 
     @cached_property
     def info(self) -> types.Type:
-        """msgspec's description of the parameter's type."""
+        """Msgspec's description of the parameter's type."""
         return types.type_info(self.kind)
 
     @cached_property
@@ -187,15 +187,15 @@ class Parameter:
         return refuse_fields(FieldError((prefix + it.path).lstrip(".")[:200] or self.key, it.reason[:300]) for it in mismatches)
 
 
-def read_parameters(parameters: Iterable[Parameter], places: Mapping[str, Fields]) -> dict[str, Any]:
+def read_parameters(parameters: Iterable[Parameter], fields_by_location: Mapping[str, Fields]) -> dict[str, Any]:
     """Parse a request's arguments, and return them by name. Raises Fault: 400, or 422 that lists every invalid argument."""
     arguments, errors = {}, []
     for parameter in parameters:
         try:
             if parameter.members:
-                arguments[parameter.name] = _create_record(parameter, read_parameters(parameter.members, places))
+                arguments[parameter.name] = _create_record(parameter, read_parameters(parameter.members, fields_by_location))
             else:
-                arguments[parameter.name] = parameter.read(places[parameter.place].get(parameter.key))
+                arguments[parameter.name] = parameter.read(fields_by_location[parameter.place].get(parameter.key))
         except Fault as fault:
             if fault.status != 422 or not fault.errors:
                 raise

@@ -94,14 +94,14 @@ class PydanticType:
             self.schema |= field.json_schema_extra or {}
         return field
 
-    def create_parameter(self, name: str, key: str, place: Place) -> Parameter:
+    def create_parameter(self, name: str, key: str, location: Place) -> Parameter:
         """Create a Parameter of this type, which msgspec sees as `Any` with pydantic's schema. Raises TypeError."""
-        if self.is_list and place in ("path", "header"):
-            raise TypeError(f"is in the {place}, which takes no list")
-        if place == "path" and key != name:
+        if self.is_list and location in ("path", "header"):
+            raise TypeError(f"is in the {location}, which takes no list")
+        if location == "path" and key != name:
             raise TypeError("is in the path, so it has no alias")
         kind = Annotated[Any, msgspec.Meta(extra_json_schema=self.schema)]
-        return _PydanticParameter(name, key, place, kind, self.default, self.is_list and place != "body", declared=self)
+        return _PydanticParameter(name, key, location, kind, self.default, self.is_list and location != "body", declared=self)
 
 
 def _list_choices(schema: Schema) -> Iterator[Schema]:

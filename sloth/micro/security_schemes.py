@@ -76,10 +76,10 @@ def _register(name: str, scheme: dict[str, str], schemes: Schemes) -> str:
 
 
 def _list_places(login: Login) -> Schemes:
-    places = {}
+    schemes = {}
     if header := login.own_header:
         description = f"`{login.prefix}`, a space and the token" if login.prefix else "The token"
-        places[f"header.{header}"] = {"type": "apiKey", "in": "header", "name": header, "description": description}
+        schemes[f"header.{header}"] = {"type": "apiKey", "in": "header", "name": header, "description": description}
     if login.cookie:
-        places[f"cookie.{login.cookie}"] = {"type": "apiKey", "in": "cookie", "name": login.cookie}
-    return places | {"bearer": BEARER_SCHEME}
+        schemes[f"cookie.{login.cookie}"] = {"type": "apiKey", "in": "cookie", "name": login.cookie}
+    return schemes | {"bearer": BEARER_SCHEME}

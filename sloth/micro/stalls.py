@@ -74,13 +74,13 @@ class _Watcher:
         coroutine = next((it for it in frames if it.f_code.co_flags & _ASYNC), None)
         if coroutine is None or _describe_frame(coroutine) not in before:
             return
-        place, now = locate_frames(frames), time.monotonic()
-        if now - self._logged_at.get(place, -math.inf) < REPEAT_SECONDS:
+        location, now = locate_frames(frames), time.monotonic()
+        if now - self._logged_at.get(location, -math.inf) < REPEAT_SECONDS:
             return
-        self._logged_at[place] = now
+        self._logged_at[location] = now
         log.warning(
             "the event loop is blocked for over %g s at %s, and all requests wait; use a plain `def`, or asyncio.to_thread",
             BLOCKED_SECONDS,
-            place,
+            location,
             extra={"stack": [_describe_frame(it) for it in frames[:30]]},
         )

@@ -79,12 +79,12 @@ class Target:
         if isinstance(error, ConfigError) and error.problems:
             return error
         foreign = ("<", os.path.dirname(__file__), sysconfig.get_path("stdlib"), sysconfig.get_path("purelib"))
-        places = [
+        locations = [
             (it.filename, it.lineno) for it in traceback.extract_tb(error.__traceback__) if not it.filename.startswith(foreign)
         ]
         if isinstance(error, SyntaxError) and error.filename:
-            places.append((error.filename, error.lineno))
-        where = format_source(places[-1][0], places[-1][1] or 1) if places else self.text
+            locations.append((error.filename, error.lineno))
+        where = format_source(locations[-1][0], locations[-1][1] or 1) if locations else self.text
         return report_mistakes(self.text, [(where, f"{type(error).__name__}: {error}")])
 
 

@@ -43,12 +43,12 @@ class Goal:
     def after_removal(self, lease: Lease, location: str) -> Goal:
         """Return the pending change that remains once the node of `lease` is removed."""
         name = lease.name
-        place = {"provider": lease.provider, "pool": lease.pool, "role": lease.role, "location": location}
+        placement = {"provider": lease.provider, "pool": lease.pool, "role": lease.role, "location": location}
         left = self.without([name])
         return replace(
             left,
             add=(*left.add, name) if name in self.replace else left.add,
-            vacated={**self.vacated, name: place} if location and name not in self.spares else self.vacated,
+            vacated={**self.vacated, name: placement} if location and name not in self.spares else self.vacated,
         )
 
     def without(self, names: Collection[str]) -> Goal:

@@ -320,12 +320,12 @@ class Record:
 
     def without_node(self, name: str) -> Record:
         """Remove one node with its addresses and placement."""
-        goal, gone = self.goal, next((lease for lease in self.leases if lease.name == name), None)
-        if goal and gone:  # in the same save, so that no run takes the successor for the old machine
-            goal = goal.after_removal(gone, self.placements(gone.provider).get(name, EMPTY).get("location", ""))
+        pending, gone = self.goal, next((lease for lease in self.leases if lease.name == name), None)
+        if pending and gone:  # in the same save, so that no run takes the successor for the old machine
+            pending = pending.after_removal(gone, self.placements(gone.provider).get(name, EMPTY).get("location", ""))
         return replace(
             self.without_placements((name,)),
-            goal=goal,
+            goal=pending,
             nodes={key: value for key, value in self.nodes.items() if key != name},
             leases=tuple(lease for lease in self.leases if lease.name != name),
             mesh_mtus={pair: mtu for pair, mtu in self.mesh_mtus.items() if name not in pair.split("|")},

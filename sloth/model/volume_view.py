@@ -183,7 +183,9 @@ def is_on_pool_volume(volume: Volume, pool_mounts: Mapping[str, Sequence[str]]) 
 def find_pool_mounts(record: Record) -> dict[str, list[str]]:
     """Return where each node mounts the volumes of its pool."""
     placements = (item for provider in record.providers for item in record.placements(provider).items())
-    return {node: [each["mount"] for each in place.get("volumes") or () if each.get("mount")] for node, place in placements}
+    return {
+        node: [each["mount"] for each in placement.get("volumes") or () if each.get("mount")] for node, placement in placements
+    }
 
 
 def describe_predecessor(volume: Volume, backup: str) -> str:

@@ -52,7 +52,7 @@ def install_steps(router: Router, ask_ready: str) -> list[Step]:
     `ask_ready` is a shell command that prints `ok` if the node's API server is ready.
     """
     script = _render_script("virtual-ip.sh", router.address, router.interface, SOURCE=router.source, READY=ask_ready)
-    place = {"ADDRESS": router.address, "INTERFACE": router.interface, "SOURCE": router.source, "LABEL": LABEL}
+    placeholders = {"ADDRESS": router.address, "INTERFACE": router.interface, "SOURCE": router.source, "LABEL": LABEL}
     # Without a peer keepalived would use multicast. What the holder sends to the virtual IP stays on the host.
     peers = router.peers or (router.address,)
     config = HOSTING.text(
@@ -61,13 +61,13 @@ def install_steps(router: Router, ask_ready: str) -> list[Step]:
         ROUTER_ID=str(router.router_id),
         PRIORITY=str(router.priority),
         PEERS="\n".join(f"    {peer}" for peer in peers),
-        **place,
+        **placeholders,
     )
     return [
         install_packages("install keepalived", {_UNIT.binary: "keepalived"}),
         Put(path=SCRIPT, content=script, mode=0o755),
         Put(path=CONFIG, content=config),
-        *_UNIT.steps(CONFIG=CONFIG, **place),
+        *_UNIT.steps(CONFIG=CONFIG, **placeholders),
     ]
 
 

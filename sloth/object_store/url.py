@@ -122,15 +122,15 @@ def engine_backend(url: str) -> tuple[str, Mapping[str, str]]:
 
     Credentials that it finds itself (AWS_*, GOOGLE_APPLICATION_CREDENTIALS, AZURE_*) are not repeated. Raises UsageError.
     """
-    place = parse_url(url)
-    query = f"?{urlencode(place.params)}" if place.params else ""
-    return f"{place.at(_ENGINE)}{query}", _environment(place)
+    address = parse_url(url)
+    query = f"?{urlencode(address.params)}" if address.params else ""
+    return f"{address.at(_ENGINE)}{query}", _environment(address)
 
 
-def _environment(place: StateUrl) -> dict[str, str]:
-    if place.scheme != "azblob":
+def _environment(address: StateUrl) -> dict[str, str]:
+    if address.scheme != "azblob":
         return {}
-    found = {"AZURE_STORAGE_ACCOUNT": account_of(place)}
+    found = {"AZURE_STORAGE_ACCOUNT": account_of(address)}
     # The engine knows the first name only, the object store library both.
     if key := os.environ.get("AZURE_STORAGE_KEY") or os.environ.get("AZURE_STORAGE_ACCOUNT_KEY"):
         learn(key)
@@ -138,10 +138,10 @@ def _environment(place: StateUrl) -> dict[str, str]:
     return found
 
 
-def account_of(place: StateUrl) -> str:
+def account_of(address: StateUrl) -> str:
     """Storage account of an azblob URL, else from the environment. Raises UsageError if there is none."""
     names = ("AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_ACCOUNT_NAME")
-    account = place.params.get("storage_account") or next((os.environ[name] for name in names if os.environ.get(name)), "")
+    account = address.params.get("storage_account") or next((os.environ[name] for name in names if os.environ.get(name)), "")
     if not account:
         raise _wrong("the storage account is missing", "azblob://CONTAINER?storage_account=NAME, or AZURE_STORAGE_ACCOUNT")
     return account

@@ -114,9 +114,9 @@ class CatchUp:
 
             own = cluster.at(node.name)
             any_state = workloads_are_well(kubectl_of(distribution), failing=1, total=1)
-            turn = Turn(distribution, server_of(cluster), why=HOLDS, resume="sloth up", workloads=any_state, version=own.version)
+            batch = Turn(distribution, server_of(cluster), why=HOLDS, resume="sloth up", workloads=any_state, version=own.version)
             work = {node.name: upgrade_node(distribution, node, own)}
-            cluster = as_prepared(distribution, node, (yield from turn.take(cluster, work, f"upgrade {node.name}")))
+            cluster = as_prepared(distribution, node, (yield from batch.take(cluster, work, f"upgrade {node.name}")))
         return cluster
 
     def _renew(self, cluster: Cluster) -> PhaseRun:

@@ -215,22 +215,22 @@ def remember(cluster: Cluster) -> PhaseRun:
     hosts = list_hosts(cluster.spec)
     now = {node.name: _place(node, hosts) for node in cluster.nodes if node.machine.existing}
     _refuse_duplicates(now)
-    news = {name: place for name, place in now.items() if cluster.record.node(name).host != place}
+    news = {name: login for name, login in now.items() if cluster.record.node(name).host != login}
     if not news:
         return cluster
 
     def change(record: Record) -> Record:
-        for name, place in news.items():
-            record = record.with_node(name, host=place)
+        for name, login in news.items():
+            record = record.with_node(name, host=login)
         return record
 
     return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
-def _refuse_duplicates(places: Mapping[str, Mapping[str, Any]]) -> None:
+def _refuse_duplicates(logins: Mapping[str, Mapping[str, Any]]) -> None:
     """Raise ConfigError if two SSH aliases refer to the same host, which spec validation cannot detect."""
-    names = list(places)
-    servers = [SshServer(place["address"], place["port"], place["hostKey"]) for place in places.values()]
+    names = list(logins)
+    servers = [SshServer(login["address"], login["port"], login["hostKey"]) for login in logins.values()]
     for first, second in find_duplicates(servers):
         summary = f"{names[first]} and {names[second]} are the same host: {servers[second].address} port {servers[second].port}"
         raise ConfigError("config/duplicate-address", summary, hint=DUPLICATE_HINT)
@@ -238,8 +238,8 @@ def _refuse_duplicates(places: Mapping[str, Mapping[str, Any]]) -> None:
 
 def _place(node: Node, hosts: Mapping[str, HostSpec]) -> Mapping[str, Any]:
     key = hosts[node.name].host_key if node.name in hosts else ""
-    place = {"address": node.machine.address, "port": node.machine.port, "user": node.machine.user, "hostKey": key}
-    return {**place, "notes": dict(node.machine.notes)} if node.machine.notes else place
+    login = {"address": node.machine.address, "port": node.machine.port, "user": node.machine.user, "hostKey": key}
+    return {**login, "notes": dict(node.machine.notes)} if node.machine.notes else login
 
 
 def clean_left(

@@ -161,8 +161,8 @@ def _targets(cluster: Cluster) -> Any:
     nodes = [node for node in cluster.control_plane if not cluster.is_private(node) and node.machine.address]
     if cluster.spec.kubernetes.load_balancer == "provider" and cluster.control_plane:
         provider = cluster.control_plane[0].lease.provider
-        place: str = yield BalanceApi(provider=provider, targets=tuple(node.name for node in cluster.control_plane))
-        return (place.rpartition(":")[0].strip("[]"),) if place else ()
+        endpoint: str = yield BalanceApi(provider=provider, targets=tuple(node.name for node in cluster.control_plane))
+        return (endpoint.rpartition(":")[0].strip("[]"),) if endpoint else ()
     addresses = [node.machine.address for node in nodes]
     if any(map(is_public, addresses)):  # otherwise the whole control plane is in a LAN, and so are its clients
         addresses = [address for address in addresses if not is_private(address) and not is_local(address)]

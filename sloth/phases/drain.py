@@ -51,8 +51,8 @@ def drain_if_alive(
 
     Raises UsageError, or a KubernetesError that lists the blocking disruption budgets.
     """
-    look = check_node_alive(name, cluster, kubectl_of(distribution), ready=ready)
-    answers = yield Each(title=f"check whether {name} is alive", scripts={server.name: look})
+    alive_check = check_node_alive(name, cluster, kubectl_of(distribution), ready=ready)
+    answers = yield Each(title=f"check whether {name} is alive", scripts={server.name: alive_check})
     lives: bool | None = answers[server.name]
     if lives is not None:
         how = rules(seconds or limit(name, cluster), lives=lives and not cut_off, budgets=budgets, pods=cluster.lost_pods)

@@ -43,9 +43,9 @@ class GrowFileSystems:
         """Grow the file systems. Only nodes with an enlarged disk are contacted."""
         placements = {node.name: cluster.record.placements(node.lease.provider).get(node.name, {}) for node in cluster.nodes}
         growing = [node for node in cluster.nodes if placements[node.name].get(GROWING)]
-        silent = [node.name for node in growing if not cluster.answers(node.name)]
-        cluster = cluster.with_waiting("its larger file systems", silent)
-        nodes = [node for node in growing if node.name not in silent and not cluster.fact(node.name).is_untouched]
+        unreachable = [node.name for node in growing if not cluster.answers(node.name)]
+        cluster = cluster.with_waiting("its larger file systems", unreachable)
+        nodes = [node for node in growing if node.name not in unreachable and not cluster.fact(node.name).is_untouched]
         if not nodes:
             return cluster
         scripts = {node.name: run_steps(list_grow_steps(node.name, placements[node.name])) for node in nodes}
@@ -69,13 +69,13 @@ class GrowFileSystems:
 
 def list_grow_steps(node: str, placement: Mapping[str, Any], seconds: int = _DISK_TIME) -> list[Step]:
     """Return a step for each enlarged disk. The steps do not upload a script first, because the disk may be full."""
-    places = {volume["name"]: (volume.get("mount") or "-", label(volume["name"])) for volume in placement.get("volumes", ())}
-    places[SYSTEM_DISK] = ("/", "-")
+    mounts = {volume["name"]: (volume.get("mount") or "-", label(volume["name"])) for volume in placement.get("volumes", ())}
+    mounts[SYSTEM_DISK] = ("/", "-")
     script = ["sh", "-c", HOSTING.text("grow.sh"), "grow.sh"]
     steps: list[Step] = []
     for disk in placement[GROWING]:
         size = list_disks(placement)[disk]
-        arguments = [str(size), *places[disk]]
+        arguments = [str(size), *mounts[disk]]
         step = Do(
             title=f"grow the file system of the {describe_disk(disk)} to {size} GiB",
             unless=join([*script, "check", *arguments]),

@@ -69,7 +69,7 @@ class Inspect:
         failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
         counted = {name: as_recorded(cluster.record, name, fact) for name, fact in facts.items()}
         cluster = replace(cluster, facts=counted).with_silent({name: error for name, error in failures.items() if _hangs(error)})
-        silent = [cluster.silent[node.name] for node in cluster.nodes if not cluster.answers(node.name)]
+        unreachable = [cluster.silent[node.name] for node in cluster.nodes if not cluster.answers(node.name)]
         failed = [error for name, error in failures.items() if cluster.answers(name)]
         answered = [(node, facts[node.name]) for node in cluster.nodes if node.name in facts]
         found = [each for node, fact in answered for each in (*conflicts(node, fact, cluster), *problems(node, fact))]
@@ -83,15 +83,17 @@ class Inspect:
             yield Say(text=warning, warning=True)
         if not self.lenient and (failed or found or not self.skips_silent):
             raise_all(
-                "nodes do not meet the requirements", [*failed, *found] if self.skips_silent else [*silent, *failed, *found]
+                "nodes do not meet the requirements", [*failed, *found] if self.skips_silent else [*unreachable, *failed, *found]
             )
         if not self.lenient and not self.replaces_data:
             refuse_unknown_keys(cluster)
         if self.skips_silent:
             cluster = yield from (self.if_silent or partial(go_on_without_silent, self.distribution))(cluster)
             # Do not warn about the unreachable nodes that stay in the cluster, because the command reports them when it ends.
-            silent = [error for error in silent if all(error is not cluster.silent[name] for name in cluster.silent_staying)]
-        for error in (*silent, *failed, *found):
+            unreachable = [
+                error for error in unreachable if all(error is not cluster.silent[name] for name in cluster.silent_staying)
+            ]
+        for error in (*unreachable, *failed, *found):
             yield Say(text=NodeTrouble(error.summary if isinstance(error, SlothError) else error), warning=True)
         # In a dry run, a machine that does not exist yet reports no architecture, and keeps the one that its provider expects.
         seen = [name for name in cluster.facts if facts[name].get("arch") or not cluster.delivery.by_architecture]

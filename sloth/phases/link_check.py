@@ -27,11 +27,11 @@ def warn_of_dead_pairs(cluster: Cluster, links: Sequence[Link]) -> Generator[Ord
     admitted = {node: answer for node, answer in answers.items() if isinstance(answer, Admitted)}
     for link in links:
         state = judge_link(link, {}, admitted)
-        silent = {(pair.node, pair.peer) for pair in state.bad if pair.verdict == "silent"}
+        unreachable = {(pair.node, pair.peer) for pair in state.bad if pair.verdict == "silent"}
         by_cause: dict[str, list[tuple[str, str]]] = {}
         for pair, why in doubts[link.name].items():
             is_planned = pair[0] in answers and answers[pair[0]] is None  # the node's mesh does not exist yet
-            if pair in silent or is_planned:
+            if pair in unreachable or is_planned:
                 by_cause.setdefault(why, []).append(pair)
         for why, pairs in by_cause.items():
             text = f"no way is known between {name_pairs(link, pairs)}: {why}. Unless they share a network, {GIVE_A_WAY}"

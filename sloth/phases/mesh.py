@@ -147,13 +147,13 @@ def connect(
     known = yield from _find_known_changes(cluster, nodes, view)
     outdated = {*made, *known}
     stale = [node for node in nodes if node.name in outdated or not is_mesh_current(node, view, cluster.fact(node.name))]
-    for round_ in range(1, _ROUNDS + 1):
+    for attempt in range(1, _ROUNDS + 1):
         grown = yield from _update(cluster, stale, view, known)
         yield from _leave_private_ways(cluster, stale, view)
         cluster = replace(cluster, changed=cluster.changed | {node.name for node in stale})
         reports = yield from check(cluster, nodes, view, grown, matters)
         found = narrow_paths(reports)
-        if not found or round_ == _ROUNDS:
+        if not found or attempt == _ROUNDS:
             break
         cluster = yield from _with_narrow(cluster, found)
         view, stale, known = view_of(cluster), list(nodes), {}

@@ -51,17 +51,17 @@ def check(
     if cluster.silent:
         yield Each(title="skip unreachable peers", scripts={name: once(_excuse(cluster.silent, view)) for name in scripts})
     reports: Reports = yield Each(title="test the mesh", scripts=scripts)
-    silent = _by_node(each for each in failing(reports, ("silent",)) if matters(each))
-    if not silent:
+    unreachable = _by_node(each for each in failing(reports, ("silent",)) if matters(each))
+    if not unreachable:
         return reports
     # Retry from both ends at the same time, which also reveals the cause.
-    again = {name: try_peers(name, peers, len(names), reset=True) for name, peers in silent.items()}
+    again = {name: try_peers(name, peers, len(names), reset=True) for name, peers in unreachable.items()}
     return {**reports, **(yield Each(title="reset unreachable pairs", scripts=again))}
 
 
-def _excuse(silent: Iterable[str], view: MeshView) -> Do:
+def _excuse(unreachable: Iterable[str], view: MeshView) -> Do:
     """Mark these unreachable peers as passed, so that no test waits for them. A returning node tests its new pairs itself."""
-    files = " ".join(f"{view.layout.peers}/{name}.conf" for name in sorted(silent))
+    files = " ".join(f"{view.layout.peers}/{name}.conf" for name in sorted(unreachable))
     merge = f"LC_ALL=C sort -u -o {_PASSED} - {_PASSED}"
     return Do(title="skip unreachable peers", run=f"touch {_PASSED} && sha256sum {files} 2>/dev/null | {merge}")
 

@@ -113,16 +113,16 @@ def _works(node: Node, answer: Facts | Exception) -> bool:
 
 
 def _with_old_nodes(cluster: Cluster, nodes: Sequence[Node], answers: Mapping[str, Facts | Exception]) -> Cluster:
-    facts, silent = dict(cluster.facts), {}
+    facts, unreachable = dict(cluster.facts), {}
     for node in nodes:
         answer = answers[node.name]
         if isinstance(answer, Exception):
-            silent[node.name] = answer
+            unreachable[node.name] = answer
         else:
             values = {key: value for key, value in answer.values.items() if not key.startswith(_REPAIRED)}
             facts[node.name] = Untouched(values=values, asked_at=answer.asked_at, predicted=answer.predicted)
     plan = replace(cluster.plan, later=tuple(node.name for node in nodes))
-    return replace(cluster, plan=plan, nodes=(*cluster.nodes, *nodes), facts=facts).with_silent(silent)
+    return replace(cluster, plan=plan, nodes=(*cluster.nodes, *nodes), facts=facts).with_silent(unreachable)
 
 
 def _list_new_servers(cluster: Cluster) -> list[Node]:
@@ -146,8 +146,8 @@ class RetireOldNodes:
         names = [lease.name for lease in old]
         absent = [name for name in cluster.plan.successors if name in cluster.silent or not cluster.record.node(name).joined]
         if absent:  # the successors are unreachable, or are waiting for an unreachable control-plane node
-            silent = [name for name in absent if name in cluster.silent] or cluster.silent_servers
-            return cluster.with_waiting(f"the removal of {', '.join(names)}", silent)
+            unreachable = [name for name in absent if name in cluster.silent] or cluster.silent_servers
+            return cluster.with_waiting(f"the removal of {', '.join(names)}", unreachable)
         work = partial(require_successors, cluster.plan.successors, names)
         title = "wait for DaemonSets on the new nodes"
         yield api_order(title, working_server(cluster), cluster, work, changes=False, awaits=True)

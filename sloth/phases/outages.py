@@ -85,8 +85,8 @@ def _list_pending(outages: Outages, client: Client, _say: object) -> Pending:
     from sloth.analytics.pending import LOOKS, PAUSE, UNSCHEDULED, judge_pending
     from sloth.kube.threads import sleep
 
-    for look in range(LOOKS):
-        sleep(PAUSE if look else 0)
+    for attempt in range(LOOKS):
+        sleep(PAUSE if attempt else 0)
         pending, is_settled = judge_pending(client.each("pods", "*", fields=UNSCHEDULED), outages)
         if is_settled:
             break

@@ -29,7 +29,7 @@ _SYSTEM_DIRECTORIES = ("/boot", "/etc", "/lib", "/usr")  # node agents write set
 def list_pool_volumes(record: Record, names: Collection[str]) -> PoolVolumes:
     """Return the pool volumes of the given nodes, omitting the nodes that have none."""
     placements = (item for provider in record.providers for item in record.placements(provider).items())
-    return {node: list(place["volumes"]) for node, place in placements if node in names and place.get("volumes")}
+    return {node: list(placement["volumes"]) for node, placement in placements if node in names and placement.get("volumes")}
 
 
 def describe_pool_volumes(record: Record, names: Collection[str]) -> list[str]:

@@ -161,7 +161,7 @@ def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:
 
 def _staying(cluster: Cluster, provider: str, new: Collection[str]) -> Placements:
     others = {*new, *cluster.plan.leaving.get(provider, ())}
-    return {name: place for name, place in cluster.record.placements(provider).items() if name not in others}
+    return {name: placement for name, placement in cluster.record.placements(provider).items() if name not in others}
 
 
 def with_placements(record: Record, chosen: Mapping[str, Placements]) -> Record:

@@ -62,8 +62,10 @@ class Reboot:
             node, server = cluster.node(name), server_of(cluster, avoid=(name,))
             if node.is_control_plane:
                 yield from self._guard_quorum(node, server, cluster)
-            turn = self._one(node, server, cluster)
-            cluster = yield from release_on_failure(turn, [name], server, cluster, kubectl=kubectl_of(self.distribution), why=WHY)
+            node_reboot = self._one(node, server, cluster)
+            cluster = yield from release_on_failure(
+                node_reboot, [name], server, cluster, kubectl=kubectl_of(self.distribution), why=WHY
+            )
         return cluster
 
     def _guard_quorum(self, node: Node, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:

@@ -32,8 +32,8 @@ class FindServer:
         answers = yield Each(title=self.title, scripts=scripts, gather=True, may_fail=True)
         raise_all("no usable control-plane node", [x for x in answers.values() if isinstance(x, Exception) and not _silent(x)])
         seen = {name: as_recorded(cluster.record, name, answer) for name, answer in answers.items() if isinstance(answer, Facts)}
-        silent = {name: answer for name, answer in answers.items() if is_silence(answer)}
-        cluster = replace(cluster, facts={**cluster.facts, **seen}).with_silent(silent)
+        unreachable = {name: answer for name, answer in answers.items() if is_silence(answer)}
+        cluster = replace(cluster, facts={**cluster.facts, **seen}).with_silent(unreachable)
         server_of(cluster)
         return cluster
 

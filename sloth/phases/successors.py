@@ -42,11 +42,11 @@ def wait_for_daemons(new: Collection[str], old: Collection[str], client: Client,
     client.maintenance.wait_for_api()
     needed = {find_owner(pod) for pod in _list_daemons(client, old) if is_serving(pod)}
     late: list[Object] = []
-    for look in range(int(stretched(_PATIENCE) / _PAUSE) if needed else 0):
+    for attempt in range(int(stretched(_PATIENCE) / _PAUSE) if needed else 0):
         late = [pod for pod in _list_daemons(client, new) if find_owner(pod) in needed and not is_serving(pod)]
         if not late:
             return
-        if not look:
+        if not attempt:
             say(Activity(f"waiting for {', '.join(map(key_of, late))}"))
         sleep(_PAUSE)
     if late:

@@ -147,9 +147,9 @@ def find_volumes(
     by_host_path = [volume for volume in listed if volume.is_stray]
     listed = [volume for volume in listed if not volume.is_stray]
     found = (yield from look_at_disks(cluster, names, listed)) if strays else OnDisks()
-    silent = sorted(({node.name for node in cluster.nodes} | cluster.stopped).intersection(names) - set(found.disks))
-    if strays and silent:
-        yield Say(text=unsearched(silent), warning=True)
+    unreachable = sorted(({node.name for node in cluster.nodes} | cluster.stopped).intersection(names) - set(found.disks))
+    if strays and unreachable:
+        yield Say(text=unsearched(unreachable), warning=True)
     volumes = [volume for volume in (*listed, *found.strays) if set(names).issuperset(volume.nodes) and not volume.disposable]
     lost_whole = {volume.name for volume in volumes if len(volume.nodes) > 1}
     volumes += yield from find_left_behind(cluster, list(found.disks), [each for each in listed if each.name not in lost_whole])
@@ -168,7 +168,7 @@ def _pool_disks(names: Collection[str], cluster: Cluster) -> Generator[Order, An
     """List the disks at each cloud where these nodes have pool volumes."""
     disks: list[cloud.Found] = []
     for provider in cluster.record.providers:
-        if any(node in names and place.get("volumes") for node, place in cluster.record.placements(provider).items()):
+        if any(node in names and placement.get("volumes") for node, placement in cluster.record.placements(provider).items()):
             disks += yield SurveyDisks(provider=provider)
     return disks
 

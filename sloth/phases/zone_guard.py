@@ -56,8 +56,8 @@ def describe_majority(spec: ClusterSpec, record: Record, final: Sequence[Lease])
 
 
 def _find_majority(members: Sequence[Lease], locations: Mapping[str, str]) -> list[str]:
-    by_place: dict[tuple[str, str], list[str]] = {}
+    by_location: dict[tuple[str, str], list[str]] = {}
     for lease in members:
         if location := locations.get(lease.name):
-            by_place.setdefault((lease.provider, location), []).append(lease.name)
-    return next((names for names in by_place.values() if 2 * len(names) > len(members)), [])
+            by_location.setdefault((lease.provider, location), []).append(lease.name)
+    return next((names for names in by_location.values() if 2 * len(names) > len(members)), [])

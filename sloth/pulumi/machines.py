@@ -99,7 +99,7 @@ class CloudMachines(Machines):
 
     def measure(self, names: Sequence[str]) -> Mapping[str, Measured]:
         """Read how large these nodes' servers and disks are now."""
-        placements = {name: place for name, place in self._recorded().items() if name in names}
+        placements = {name: placement for name, placement in self._recorded().items() if name in names}
         return measure_nodes(self.cloud, self.spec, placements, self._find_resources(), self.engine)
 
     def originals(self) -> Originals | None:
@@ -201,7 +201,7 @@ class CloudMachines(Machines):
         if there.isdisjoint(self._recorded()):
             return False
         there.update(self._inventory.known_servers())  # also deleted ones: the engine fails at a target's undeclared dependents
-        placements = {name: place for name, place in self._recorded().items() if name in there}
+        placements = {name: placement for name, placement in self._recorded().items() if name in there}
         plan = replace(self, spec=spec, access=lambda: spec.access)._plans(placements, {})[0]
         tasks = self._tasks({0: plan}, None, leaving=frozenset(there))
         jobs = {name: partial(admit_at, task, cidr) for name, task in tasks.items()}
@@ -324,7 +324,7 @@ class CloudMachines(Machines):
     @property
     def _accounts(self) -> list[str]:
         """Accounts in which the machines were created, in the order of nodes."""
-        return [str(place["account"]) for place in self._recorded().values() if place.get("account")]
+        return [str(placement["account"]) for placement in self._recorded().values() if placement.get("account")]
 
     def _recorded(self) -> dict[str, Mapping[str, object]]:
         record = self.record()
@@ -358,7 +358,7 @@ class CloudMachines(Machines):
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
         found = self._find_resources()
-        going = [layout.server(name, place, None) for name, place in self._recorded().items() if name in gone]
+        going = [layout.server(name, placement, None) for name, placement in self._recorded().items() if name in gone]
         tasks = {}
         for number, plan in plans.items():
             name = layout.stack_name(self.cloud.name, number)
@@ -435,7 +435,7 @@ class CloudMachines(Machines):
 
     def _stacks(self) -> list[str]:
         """Return the names of all stacks in the record or on this machine."""
-        numbers = {int(str(place.get("stack", 0))) for place in self._recorded().values()}
+        numbers = {int(str(placement.get("stack", 0))) for placement in self._recorded().values()}
         names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
         apart = {stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
         return sorted(names | (set(notes.stacks(self.engine.work)) - apart))

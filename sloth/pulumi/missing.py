@@ -44,7 +44,7 @@ def select_held(
 
     None gets a new server, since this run has no user-data for it. A member's deleted server stays in the engine's state.
     """
-    others = {name: place for name, place in record.placements(cloud).items() if name not in changing}
+    others = {name: placement for name, placement in record.placements(cloud).items() if name not in changing}
     held = {item.node for item in found if item.kind == "server"}
     lost = {name for name in others.keys() - held if record.node(name).is_staying}
     if lost:
@@ -52,4 +52,4 @@ def select_held(
     if endangered := sorted({disk.node for disk in inventory.disks()} & (lost - held)):
         summary = f"{cloud} is not changed while volumes are without their machine: {', '.join(endangered)}"
         raise MachinesError("autoscaler/machine-missing", summary, hint="sloth up")
-    return {name: place for name, place in others.items() if name in held}
+    return {name: placement for name, placement in others.items() if name in held}

@@ -122,8 +122,8 @@ def _combine(cloud: str, problems: Sequence[ConfigError]) -> ConfigError:
     )
 
 
-def describe_placement(place: Mapping[str, object]) -> str:
+def describe_placement(placement: Mapping[str, object]) -> str:
     """Describe a placement's size, location and image, for a plan."""
-    if not place:
+    if not placement:
         return ""
-    return f"{place['size']} in {place['location']}, {place.get('image_name', place['image'])}"
+    return f"{placement['size']} in {placement['location']}, {placement.get('image_name', placement['image'])}"

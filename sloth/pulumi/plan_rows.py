@@ -17,7 +17,7 @@ from sloth.pulumi.task import node_of
 def in_plan(provider: str, change: Change, nodes: Iterable[str], placements: Mapping[str, Mapping[str, Any]]) -> MachineChange:
     """Convert a change to a plan row. The resource belongs to one of the `nodes`, or is shared by all."""
     node = "" if ADDED in change.causes else node_of(change.name, set(nodes))
-    place = placements.get(node, {}) if change.name == node else {}
+    placement = placements.get(node, {}) if change.name == node else {}
     action: Action = change.action  # type: ignore[assignment]  # CHANGES has the same words
     return MachineChange(
         node=node,
@@ -26,9 +26,9 @@ def in_plan(provider: str, change: Change, nodes: Iterable[str], placements: Map
         name=change.name,
         provider=provider,
         cause=change.causes,
-        detail=_describe_growth(change, node, placements.get(node, {})) or describe_placement(place),
-        price=place.get("price"),
-        currency=place.get("currency", ""),
+        detail=_describe_growth(change, node, placements.get(node, {})) or describe_placement(placement),
+        price=placement.get("price"),
+        currency=placement.get("currency", ""),
     )
 
 

@@ -58,7 +58,7 @@ def describe_stored(resources: Iterable[Mapping[str, Any]], record: Record, clou
 
 def _map_volumes(record: Record, cloud: str) -> dict[str, str]:
     """Map the logical names of data volumes to their nodes."""
-    servers = (layout.server(node, place, None) for node, place in record.placements(cloud).items())
+    servers = (layout.server(node, placement, None) for node, placement in record.placements(cloud).items())
     return {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
 
 

@@ -29,9 +29,11 @@ def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]]
         if secret_paths and addon.name not in installed():  # else the cluster has their values
             paths += secret_paths
         for path in filter(None, paths):
-            place = folder / Path(path).expanduser()
-            if not place.exists() and not set(path) & set("*?[,"):  # patterns and lists, as for `kubectl apply`
-                problems.append(ConfigError("addons/no-path", f"{addon.name}: {place} not found", hint=f"ls {place.parent}"))
+            full_path = folder / Path(path).expanduser()
+            if not full_path.exists() and not set(path) & set("*?[,"):  # patterns and lists, as for `kubectl apply`
+                problems.append(
+                    ConfigError("addons/no-path", f"{addon.name}: {full_path} not found", hint=f"ls {full_path.parent}")
+                )
         if addon.env_file:
             problems += _check_env_file(loaded, addon, folder)
     raise_all("files of addons are missing or invalid", problems)
@@ -48,6 +50,6 @@ def _check_env_file(loaded: Loaded, entry: AddonSpec, folder: Path) -> list[Conf
     except ConfigError as error:
         return [error]
     values = ("spec", "addons", loaded.spec.addons.index(entry), "values")
-    for place, found in errors.items():
-        found.where = str(loaded.origins.get((*values, *place), ""))
+    for value_path, found in errors.items():
+        found.where = str(loaded.origins.get((*values, *value_path), ""))
     return list(errors.values())

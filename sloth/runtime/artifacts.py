@@ -438,7 +438,7 @@ def pin_images(loaded: Loaded, record: Record) -> None:
 
     for cloud in record.providers:
         placements = record.placements(cloud).values()
-        withdrawn = {str(place["withdrawn_image"]) for place in placements if "withdrawn_image" in place}
-        offered = [place for place in placements if place.get("image_name") and place["image"] not in withdrawn]
-        found = {str(place["image_name"]): str(place["image"]) for place in offered}
+        withdrawn = {str(placement["withdrawn_image"]) for placement in placements if "withdrawn_image" in placement}
+        offered = [placement for placement in placements if placement.get("image_name") and placement["image"] not in withdrawn]
+        found = {str(placement["image_name"]): str(placement["image"]) for placement in offered}
         read_lock(lock_path(loaded)).pin_images(cloud, found, withdrawn)

@@ -59,75 +59,77 @@ def scratch(context: Run) -> Iterator[Path]:
 
 
 @contextmanager
-def decrypted(context: Run, place: Place, file: str, *, sha256: str, key: Secret, title: str) -> Iterator[tuple[Path, str]]:
+def decrypted(context: Run, location: Place, file: str, *, sha256: str, key: Secret, title: str) -> Iterator[tuple[Path, str]]:
     """Download, verify and decrypt a file; yields the result and its SHA-256. Raises SlothError."""
     with scratch(context) as folder:
         plain = folder / "opened"
-        with closing(read_decrypted(context, place, file, sha256=sha256, key=key, title=title)) as pieces:
+        with closing(read_decrypted(context, location, file, sha256=sha256, key=key, title=title)) as pieces:
             digest = _write(plain, pieces)
         yield plain, digest
 
 
 def read_decrypted(
-    context: Run, place: Place, file: str, *, sha256: str, key: Secret, title: str
+    context: Run, location: Place, file: str, *, sha256: str, key: Secret, title: str
 ) -> Generator[bytes, None, None]:
     """Yield a file's decrypted chunks without writing them to disk. Raises SlothError, at the latest after the last chunk."""
     try:
-        with closing(read_with_progress(context.adapters.emit, place, file, title)) as pieces:
+        with closing(read_with_progress(context.adapters.emit, location, file, title)) as pieces:
             yield from decrypt_pieces(pieces, sha256=sha256, key=key, title=title)
     except Damage as damage:
-        raise _noted(context, place, file, damage) from damage
+        raise _noted(context, location, file, damage) from damage
 
 
-def read_with_progress(emit: Callable[[Event], None], place: Place, file: str, title: str) -> Generator[bytes, None, None]:
+def read_with_progress(emit: Callable[[Event], None], location: Place, file: str, title: str) -> Generator[bytes, None, None]:
     """Yield the chunks of a stored file, and report the download's progress. Raises StateError."""
-    done, total = 0, place.size(file) or 0
+    done, total = 0, location.size(file) or 0
     with show_transfer(emit, f"download {title}") as report:
         report(0, total)
-        for piece in place.pieces(file):
+        for piece in location.pieces(file):
             done += len(piece)
             report(done, total)
             yield piece
 
 
-def open_copy(context: Run, place: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
+def open_copy(context: Run, location: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
     """Read and check the header of a volume backup and of its full backup. Raises KubernetesError for damage, or StateError."""
-    base = _open_file(context, place, copy.parts[0], key) if copy.base else None
-    return replace(_open_file(context, place, copy, key), base=base)
+    base = _open_file(context, location, copy.parts[0], key) if copy.base else None
+    return replace(_open_file(context, location, copy, key), base=base)
 
 
-def _open_file(context: Run, place: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
+def _open_file(context: Run, location: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
     title = f"the backup of {copy.title}"
-    size = place.size(copy.file)
+    size = location.size(copy.file)
     if size is None:
-        raise damaged(f"{title} was not found", place, copy.file)
+        raise damaged(f"{title} was not found", location, copy.file)
     if size != copy.size:
-        raise damaged(f"{title} does not match its manifest", place, f"it has {size} of {copy.size} bytes")
-    head = place.head(copy.file, min(size, MAX_HEADER)) if size else b""
+        raise damaged(f"{title} does not match its manifest", location, f"it has {size} of {copy.size} bytes")
+    head = location.head(copy.file, min(size, MAX_HEADER)) if size else b""
     try:
         one_time_key = None if is_encrypted_with_cms(head) else make_one_time_key(head, key)
     except NotSealed as error:
-        raise _noted(context, place, copy.file, Damage(f"cannot open {title}: {error}")) from error
-    return _describe_copy(context, place, copy, key, one_time_key)
+        raise _noted(context, location, copy.file, Damage(f"cannot open {title}: {error}")) from error
+    return _describe_copy(context, location, copy, key, one_time_key)
 
 
-def _describe_copy(context: Run, place: Place, copy: VolumeCopy, key: Secret, one_time_key: OneTimeKey | None) -> DecryptedCopy:
+def _describe_copy(
+    context: Run, location: Place, copy: VolumeCopy, key: Secret, one_time_key: OneTimeKey | None
+) -> DecryptedCopy:
     title, emit = f"the backup of {copy.title}", context.adapters.emit
-    scheme, _, folder = place.address.partition("://")
+    scheme, _, folder = location.address.partition("://")
 
     def read() -> Iterator[bytes]:
-        pieces = place.pieces(copy.file)
+        pieces = location.pieces(copy.file)
         return pieces if one_time_key else decrypt_cms_volume(pieces, copy, key)
 
     return DecryptedCopy(
         copy=copy,
         key=one_time_key,
         file=f"{folder}/{copy.file}" if scheme == "file" else "",
-        presign=partial(place.presign, copy.file, _VALID),
+        presign=partial(location.presign, copy.file, _VALID),
         read=read,
         show=partial(show_transfer, emit, f"read {title}"),
         note=lambda text: emit(Event(kind="note", title=text)),
-        note_damage=partial(_noted, context, place, copy.file),
+        note_damage=partial(_noted, context, location, copy.file),
     )
 
 
@@ -154,16 +156,16 @@ class KeptCopies:
         return place_of(self.context.options, self.context.loaded.spec)
 
 
-def damaged(summary: str, place: Place, detail: str = "") -> KubernetesError:
-    return KubernetesError("backup/damaged", summary, where=place.address, detail=detail, hint="sloth backup list")
+def damaged(summary: str, location: Place, detail: str = "") -> KubernetesError:
+    return KubernetesError("backup/damaged", summary, where=location.address, detail=detail, hint="sloth backup list")
 
 
-def _noted(context: Run, place: Place, file: str, damage: Damage) -> KubernetesError:
+def _noted(context: Run, location: Place, file: str, damage: Damage) -> KubernetesError:
     """Record the damage, whichever command found it, and return the error to raise. A dry run writes nothing."""
-    place.seen.damaged[file] = damage.summary
+    location.seen.damaged[file] = damage.summary
     if context.options.dry_run is None:
-        note_damage(place, file, damage.summary)
-    return damaged(damage.summary, place, damage.detail)
+        note_damage(location, file, damage.summary)
+    return damaged(damage.summary, location, damage.detail)
 
 
 def _write(path: Path, pieces: Iterator[bytes]) -> str:

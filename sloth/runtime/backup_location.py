@@ -33,11 +33,11 @@ _HEAD_SIZE = 4096  # bytes; more than the encryption header of a volume backup
 
 def open_location(options: Options, loaded: Loaded) -> Place:
     """Open the backup location that holds all backups of a cluster. Raises SlothError."""
-    place = place_of(options, loaded.spec)
+    location = place_of(options, loaded.spec)
     if not is_on_control_plane(loaded.spec):
-        return place
+        return location
     nodes = _ControlPlane(options, loaded)
-    return ControlPlanePlace(place, nodes.list_files, nodes.download)
+    return ControlPlanePlace(location, nodes.list_files, nodes.download)
 
 
 @dataclass(frozen=True)
@@ -78,8 +78,8 @@ class _ControlPlane:
             raise
         except (SlothError, ManyErrors) as error:
             cause = flat([error])[0].summary
-        if silent := sorted(servers - set(self.logins)):
-            self.options.user.warn(f"the backups on {name_some(silent)} cannot be used: {cause}")
+        if unreachable := sorted(servers - set(self.logins)):
+            self.options.user.warn(f"the backups on {name_some(unreachable)} cannot be used: {cause}")
         return [(name, phase.by_node[name]) for name in self.logins]
 
     def download(self, node: str, path: str) -> Iterator[bytes]:

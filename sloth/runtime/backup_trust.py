@@ -32,17 +32,17 @@ class Consent:
         return with_keyring(record, [replace(keyring(record)[0], vouches_for=frozenset([self.digest]))])
 
 
-def require_trust(options: Options, place: Place, record: Record, manifest: Manifest, *, allowed: bool | None) -> Consent:
+def require_trust(options: Options, location: Place, record: Record, manifest: Manifest, *, allowed: bool | None) -> Consent:
     """Require the backup's private key and, if the backup is doubtful, the user's consent. Raises SlothError.
 
     `allowed`: whether `--allow-data-loss` was given. A command without that flag passes None, and asks.
     """
     require_private_key(keyring(record), manifest.sealed_for, f"open {manifest.name}")
-    rows = search_catalogue(place, manifest.cluster, record, named=manifest.name).rows
+    rows = search_catalogue(location, manifest.cluster, record, named=manifest.name).rows
     row = next((row for row in rows if row.contents == manifest), None)
     if row is None:
         summary = f"the manifest of {manifest.name} has changed during this run"
-        raise KubernetesError("backup/damaged", summary, where=place.address, hint="sloth backup list")
+        raise KubernetesError("backup/damaged", summary, where=location.address, hint="sloth backup list")
     newer = describe_newer_key(rows)
     if not newer and not row.is_unvouched:
         return Consent()
@@ -52,8 +52,8 @@ def require_trust(options: Options, place: Place, record: Record, manifest: Mani
         options.user.warn(f"{summary}; {reason}")
     elif allowed is not None:
         hint = f"if you know that it is genuine, add {ALLOW_DATA_LOSS}"
-        raise KubernetesError("backup/untrusted", summary, detail=reason, where=place.address, hint=hint)
+        raise KubernetesError("backup/untrusted", summary, detail=reason, where=location.address, hint=hint)
     elif not options.user.can_answer or not ask(options.user, f"{summary}; {reason}. Continue?"):
         hint = "sloth explain backup/untrusted"
-        raise KubernetesError("backup/untrusted", summary, detail=reason, where=place.address, hint=hint)
+        raise KubernetesError("backup/untrusted", summary, detail=reason, where=location.address, hint=hint)
     return Consent(row.digest, is_key_replaced=bool(newer))

@@ -162,12 +162,12 @@ def _shelf(cluster: str, root: Path, state: str) -> tuple[Shelf, str]:
 
     if not state:
         return Directory(root / "clusters" / cluster / "engine" / "state"), ""
-    place = parse_url(state)
-    if place.scheme == "file":
-        return Directory(place.folder / "engine"), ""
+    location = parse_url(state)
+    if location.scheme == "file":
+        return Directory(location.folder / "engine"), ""
     from sloth.object_store.store import connect
 
-    return connect(place), "engine/"
+    return connect(location), "engine/"
 
 
 def _project(cluster: str) -> str:

@@ -108,9 +108,9 @@ def refuse_new_references(files: GitFiles, recorded: Mapping[str, Any]) -> None:
     trusted = [*find_references(recorded), *find_references(files.source.known.raw)]
     folder = Path(files.loaded.files[0]).parent
     new = [
-        f"{place}: {{{kind}: …}}"
-        for place, kind, value in find_references(files.loaded.raw)
-        if (place, kind, value) not in trusted and not (kind == "file" and _is_file_in(files.root, folder, str(value)))
+        f"{spec_path}: {{{kind}: …}}"
+        for spec_path, kind, value in find_references(files.loaded.raw)
+        if (spec_path, kind, value) not in trusted and not (kind == "file" and _is_file_in(files.root, folder, str(value)))
     ]
     if new:
         summary = f"{files.source.label} has new secret references that use this machine; nothing was changed"
@@ -154,29 +154,29 @@ def _load_spec(source: GitSource, root: Path, label: str) -> Loaded:
 def _read_folder(source: GitSource, root: Path, folder: str, named: Sequence[str], label: str) -> list[Text]:
     if is_outside(folder):
         raise ConfigError("git/outside", f"the directory {folder} is outside the repository", hint="correct spec.git.manifests")
-    place = root / folder
-    if any((place / name).is_file() for name in KUSTOMIZATIONS):
-        return [(f"{folder}/{KUSTOMIZATIONS[0]}", kustomize(str(place), source.known.spec.artifacts.mirror)[1])]
-    if not (place.is_dir() and any(each.suffix in ENDINGS for each in place.rglob("*"))):
+    directory = root / folder
+    if any((directory / name).is_file() for name in KUSTOMIZATIONS):
+        return [(f"{folder}/{KUSTOMIZATIONS[0]}", kustomize(str(directory), source.known.spec.artifacts.mirror)[1])]
+    if not (directory.is_dir() and any(each.suffix in ENDINGS for each in directory.rglob("*"))):
         raise _refuse_folder(folder, label)
-    texts = [(Path(name).relative_to(root).as_posix(), text) for name, text in Sources(files=[str(place)]).read()]
+    texts = [(Path(name).relative_to(root).as_posix(), text) for name, text in Sources(files=[str(directory)]).read()]
     overlays = source.locate("sloth.d")
-    nested = _find_kustomizations(root, place, named)
+    nested = _find_kustomizations(root, directory, named)
     plain = [(name, text) for name, text in texts if not any(overlaps(name, path) for path in (*source.paths, overlays, *nested))]
     return [*plain, *(text for inner in nested for text in _read_folder(source, root, inner, named, label))]
 
 
-def _find_kustomizations(root: Path, place: Path, named: Sequence[str]) -> list[str]:
+def _find_kustomizations(root: Path, directory: Path, named: Sequence[str]) -> list[str]:
     """List the outermost subdirectories that have a kustomization. Raises ConfigError if they may be bases and overlays."""
-    found = [file for name in KUSTOMIZATIONS for file in place.rglob(name) if file.is_file()]
-    visible = [file for file in found if not any(part.startswith(".") for part in file.relative_to(place).parts)]
+    found = [file for name in KUSTOMIZATIONS for file in directory.rglob(name) if file.is_file()]
+    visible = [file for file in found if not any(part.startswith(".") for part in file.relative_to(directory).parts)]
     holders = {file.parent for file in visible}
     outermost = sorted(file for file in visible if holders.isdisjoint(file.parent.parents))
     folders = [file.parent.relative_to(root).as_posix() for file in outermost]
     if not set(folders) <= set(named) and any(_IS_LAYER.search(file.read_bytes()) for file in outermost):
         raise ConfigError(
             "git/overlays",
-            f"{place} has kustomizations that build on others, so not all of them may be for this cluster; nothing was changed",
+            f"{directory} has kustomizations that build on others, so not all of them may be for this cluster; nothing was changed",
             detail="\n".join(folders),
             hint="in spec.git.manifests, replace this directory by those that are to be applied",
         )

@@ -87,20 +87,20 @@ def _find_spec(options: Options) -> tuple[Loaded, list[Path]]:
 
     If the files are broken or gone, the record's spec is returned.
     """
-    place = find_place(data_root(options), options.cluster) if options.cluster else None
-    if place:
+    last_used = find_place(data_root(options), options.cluster) if options.cluster else None
+    if last_used:
         with suppress(ConfigError):
-            if (loaded := load_files(options, place.files)).spec.name == options.cluster:
-                return loaded, _resolve(place.files)
+            if (loaded := load_files(options, last_used.files)).spec.name == options.cluster:
+                return loaded, _resolve(last_used.files)
     try:
         loaded = known_spec(options)
     except ConfigError:
         files = [] if options.cluster else _resolve(file_names(spec_files(options), options.env or None))
         for name in known_clusters(options) if files else ():
-            if (place := find_place(data_root(options), name)) and _resolve(place.files) == files:
+            if (last_used := find_place(data_root(options), name)) and _resolve(last_used.files) == files:
                 return known_spec(replace(options, cluster=name)), files
         raise
-    return loaded, _resolve(place.files if place else loaded.files)
+    return loaded, _resolve(last_used.files if last_used else loaded.files)
 
 
 def _resolve(names: Sequence[str]) -> list[Path]:

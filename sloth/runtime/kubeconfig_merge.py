@@ -102,16 +102,16 @@ def _put(document: Edited, section: str, entry: Mapping[str, Any]) -> None:
     document.put((section, len(there)) if there else (section,), entry if there else [entry])
 
 
-def _update(document: Edited, place: tuple[str | int, ...], new: Mapping[str, str], ways: set[str]) -> None:
-    have = document.get(*place)
+def _update(document: Edited, key_path: tuple[str | int, ...], new: Mapping[str, str], ways: set[str]) -> None:
+    have = document.get(*key_path)
     if not have:
-        document.put(place, new)
+        document.put(key_path, new)
         return
     for key, value in new.items():
         if have.get(key) != value:
-            document.put((*place, key), value)
+            document.put((*key_path, key), value)
     for key in have.keys() & ways - new.keys():
-        document.drop((*place, key))
+        document.drop((*key_path, key))
 
 
 def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str]:

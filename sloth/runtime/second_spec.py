@@ -102,11 +102,11 @@ def list_place_warnings(options: Options, loaded: Loaded, record: Record, comman
         return [f"{name} exists, and its spec is {first}; if {loaded.files[0]} is for another cluster, change metadata.name"]
     if command.lifecycle != "creates" or record.document or not _is_selected(options, loaded):
         return []
-    files, places = _resolve(loaded.files), list_places(data_root(options))
+    files, locations = _resolve(loaded.files), list_places(data_root(options))
     return [
         f"metadata.name was {other}: {name} is a second cluster, and {other} stays until `sloth down --cluster {other}`"
-        for other, place in places.items()
-        if other != name and _resolve(place.files) == files and (former := peek_record(options, other)) and former.document
+        for other, location in locations.items()
+        if other != name and _resolve(location.files) == files and (former := peek_record(options, other)) and former.document
     ]
 
 
@@ -136,17 +136,17 @@ def _is_protection_held(options: Options, loaded: Loaded, record: Record | None)
     """
     if loaded.spec.protect or loaded.copied or not (record and record.document.get("spec", {}).get("protect")):
         return False
-    place = find_place(data_root(options), loaded.spec.name)
-    if place is None or not set(_resolve(place.files)) <= set(_resolve(loaded.files)):
+    location = find_place(data_root(options), loaded.spec.name)
+    if location is None or not set(_resolve(location.files)) <= set(_resolve(loaded.files)):
         return True
     # An overlay that was never applied may be meant for another environment, so only the applied files can lift it.
-    return bool((peek_document([Path(name) for name in place.files]).get("spec") or {}).get("protect"))
+    return bool((peek_document([Path(name) for name in location.files]).get("spec") or {}).get("protect"))
 
 
 def _find_first_spec(options: Options, loaded: Loaded, record: Record) -> Path | None:
     """Return the cluster's remembered spec, if the user has selected another one."""
-    place = find_place(data_root(options), loaded.spec.name) if record.document else None
-    if place is None or _resolve(place.files[:1]) == _resolve(loaded.files[:1]) or not _is_selected(options, loaded):
+    location = find_place(data_root(options), loaded.spec.name) if record.document else None
+    if location is None or _resolve(location.files[:1]) == _resolve(loaded.files[:1]) or not _is_selected(options, loaded):
         return None
     return next(iter(find_remembered_spec(options, loaded.spec.name)), None)
 

@@ -234,8 +234,8 @@ def find_spec_folder(options: Options, cluster: str) -> Path | None:
     """Return the folder in which the relative paths of a recorded spec start; None if its file is unknown."""
     from sloth.runtime.spec_place import find_place
 
-    if place := find_place(data_root(options), cluster):
-        return Path(place.files[0]).resolve().parent
+    if location := find_place(data_root(options), cluster):
+        return Path(location.files[0]).resolve().parent
     return find_spec_files(options)[0].resolve().parent if _peek_selected(options).may_select(cluster) else None
 
 

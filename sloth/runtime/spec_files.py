@@ -60,8 +60,8 @@ def collect_files(loaded: Loaded, max_bytes: int) -> SpecFiles:
 
 def find_own_spec(options: Options, cluster: str) -> Loaded | None:
     """Load the cluster's spec from the files that the user named, else those of the last `up` with overlays, else the nearest."""
-    place = find_place(data_root(options), cluster)
-    remembered = [Path(name) for name in place.files] if place else []
+    location = find_place(data_root(options), cluster)
+    remembered = [Path(name) for name in location.files] if location else []
     here = [nearest] if (nearest := find_nearest_spec()) else []
     choices = [remembered, here]
     if options.files or options.env:

@@ -41,12 +41,12 @@ def remember_place(
             # A subfolder in which the command ran may be gone tomorrow, so neither path leads through it.
             paths = [Path(name).parent.resolve() / Path(name).name for name in files]
             folder = folder or (paths[0].parent if Path.cwd().is_relative_to(paths[0].parent) else Path.cwd())
-            place = SpecPlace(
+            location = SpecPlace(
                 [str(path) for path in paths], str(folder), next((each.id for each in edits[::-1] if each.former), "")
             )
-            if place != find_place(root, cluster):
+            if location != find_place(root, cluster):
                 private(_path(root, cluster).parent)
-                replace_file(_path(root, cluster), json.dumps(asdict(place)).encode())
+                replace_file(_path(root, cluster), json.dumps(asdict(location)).encode())
 
 
 def remember_applied(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> None:
@@ -58,15 +58,15 @@ def remember_applied(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> N
 def find_place(root: Path, cluster: str) -> SpecPlace | None:
     """Return the remembered location of the cluster's spec, or None if its files no longer exist."""
     try:
-        place = SpecPlace(**json.loads(_path(root, cluster).read_bytes()))
-        return place if all(Path(name).is_file() for name in place.files) else None
+        location = SpecPlace(**json.loads(_path(root, cluster).read_bytes()))
+        return location if all(Path(name).is_file() for name in location.files) else None
     except (OSError, ValueError, TypeError):
         return None
 
 
 def list_places(root: Path) -> dict[str, SpecPlace]:
     """Return the remembered spec locations whose files still exist, by cluster name."""
-    return {path.stem: place for path in sorted(root.glob("spec-places/*.json")) if (place := find_place(root, path.stem))}
+    return {path.stem: location for path in sorted(root.glob("spec-places/*.json")) if (location := find_place(root, path.stem))}
 
 
 def name_spec_files(files: Sequence[str]) -> list[str]:
@@ -88,8 +88,8 @@ def list_applied_files(root: Path, record: Record) -> list[str]:
     if files := sorted((number, path) for path, number in record.applied_values.items() if path.startswith(SPEC_FILE)):
         return [path.removeprefix(SPEC_FILE) for _, path in files]
     # The state of 0.4.0 does not list the files, but the computer that applied them remembers them.
-    place = find_place(root, record.cluster)
-    return name_spec_files(place.files) if place else []
+    location = find_place(root, record.cluster)
+    return name_spec_files(location.files) if location else []
 
 
 def forget_place(root: Path, cluster: str) -> None:

@@ -50,8 +50,8 @@ def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:
     """Return the files that this computer last applied to the cluster, unless they are gone or now name another cluster."""
     from sloth.runtime.spec_place import find_place
 
-    place = find_place(data_dir(options.state_dir), cluster)
-    files = tuple(map(Path, place.files)) if place else ()
+    location = find_place(data_dir(options.state_dir), cluster)
+    files = tuple(map(Path, location.files)) if location else ()
     return files if _may_describe(peek_spec(files), cluster) else ()
 
 

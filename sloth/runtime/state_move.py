@@ -145,7 +145,9 @@ def _require_successor(root: Path, name: str, old: str, new: str) -> None:
         is_later = not theirs.imported_at and bool(ours.imported_at or versions[0].saved < versions[1].saved)
     if is_later and ours.mesh_seed is not None and ours.mesh_seed == theirs.mesh_seed:
         return
-    lines = [f"{place}: saved {x.saved} by {x.by} ({x.verb})" for place, x in zip((old or root, new), versions, strict=True)]
+    lines = [
+        f"{location}: saved {x.saved} by {x.by} ({x.verb})" for location, x in zip((old or root, new), versions, strict=True)
+    ]
     lines.append(f"to keep the first, change spec.state; to use the second, move {cluster_dir(root, name)} out of {root}")
     raise StateError(
         "state/two-records",

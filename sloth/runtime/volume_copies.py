@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def verify_copy(context: RunContext, place: Place, copy: VolumeCopy, key: Secret) -> None:
+def verify_copy(context: RunContext, location: Place, copy: VolumeCopy, key: Secret) -> None:
     """Verify one of a volume backup's `parts` by reading it completely, on a node if a node can fetch it. Raises SlothError."""
-    archive = open_copy(context, place, copy, key)
+    archive = open_copy(context, location, copy, key)
     if check_on_node(context, archive):
         return
     title = f"the backup of {copy.title}"
     try:
-        with closing(read_with_progress(context.adapters.emit, place, copy.file, title)) as pieces:
+        with closing(read_with_progress(context.adapters.emit, location, copy.file, title)) as pieces:
             if archive.key:
                 require_digest(title, copy.sha256, PieceStream(pieces).finish())
             else:

@@ -32,13 +32,13 @@ from sloth.runtime.context import RunContext
 from sloth.runtime.job_follower import Follower, Status
 
 
-def copy_volume(context: RunContext, volume: Volume, place: Place, keys: Keys) -> VolumeCopy:
+def copy_volume(context: RunContext, volume: Volume, location: Place, keys: Keys) -> VolumeCopy:
     """Back up the volume's directory. The data is encrypted on the volume's node. Raises SlothError."""
     cluster = context.run(find_server_phases(context.tools), context.cluster(as_recorded=True))
     if volume.nodes[0] not in {node.name for node in cluster.nodes}:
         raise _not_copied(volume, "the node does not run")
     context.adapters.emit(Event(kind="note", title=Activity(f"copying {volume}")))
-    job = _Job(context, cluster, volume, place, keys)
+    job = _Job(context, cluster, volume, location, keys)
     if cluster.spec.backup.to:
         try:
             return job.send()

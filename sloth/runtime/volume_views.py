@@ -65,8 +65,8 @@ def search_backups(context: RunContext) -> FoundCopies:
         return FoundCopies()
     spec = context.loaded.spec
     try:
-        place = open_location(context.options, context.loaded)
-        rows, lineages = read_catalogue(place, spec.name, context.record)
+        location = open_location(context.options, context.loaded)
+        rows, lineages = read_catalogue(location, spec.name, context.record)
     except Interrupted:
         raise
     except SlothError as error:
@@ -78,7 +78,7 @@ def search_backups(context: RunContext) -> FoundCopies:
     copies = [BackupCopy(each.manifest.name, each.copy, each.manifest.sealed_for in lacking) for each in good_copies(rows)]
     if ambiguity:
         return FoundCopies(copies, ambiguity)
-    if elsewhere := other_place(context.record, place.address):
+    if elsewhere := other_place(context.record, location.address):
         return FoundCopies(copies, f"the last backup was stored at {elsewhere}")
     return FoundCopies(copies, rows[0].problem if rows and rows[0].contents is None else "", rows)
 
@@ -115,17 +115,17 @@ def _add_earlier_data(rows: dict[str, Row], context: RunContext, claims: Sequenc
     if not claims:
         return
     spec, record = context.loaded.spec, context.record
-    place = open_location(context.options, context.loaded)
-    files = place.sizes()
+    location = open_location(context.options, context.loaded)
+    files = location.sizes()
     sizes = defaultdict(list)
     for file, size in files.items():
         sizes[backup_of_volume(file)].append(size)
     names = [name for name in manifests_in(files, spec.name) if name in sizes]
-    lineages = read_lineages(place, spec.name, record, files)
+    lineages = read_lineages(location, spec.name, record, files)
 
     def read_copies(name: str, volume: Volume) -> list[VolumeCopy]:
         if name not in rows:
-            rows[name] = read_row(place, name, keyring(record), files, lineages)
+            rows[name] = read_row(location, name, keyring(record), files, lineages)
         return [stored.copy for stored in good_copies([rows[name]]) if stored.copy.is_of(volume)]
 
     for view in claims:

@@ -46,9 +46,9 @@ def judge_nodes(answers: Mapping[str, tuple[NodeAnswer | None, bool]], layout: C
             for name, (answer, control_plane) in answers.items()
             if control_plane or control.number.startswith("4.")
         }
-        for name, (status, detail, mend) in verdicts.items():
+        for name, (status, detail, fix) in verdicts.items():
             if status == "fail":
-                report.add([_describe_failure(control, name, detail, _choose_mend(control, hardening) or mend)])
+                report.add([_describe_failure(control, name, detail, _choose_mend(control, hardening) or fix)])
             elif status == "not-checked" and detail:
                 gaps.setdefault(f"{name}: {detail}", []).append(control.number)
         nodes = {name: verdict.status for name, verdict in verdicts.items()}
@@ -59,9 +59,9 @@ def judge_nodes(answers: Mapping[str, tuple[NodeAnswer | None, bool]], layout: C
     return report
 
 
-def _describe_failure(control: Control, node: str, detail: str, mend: str) -> ScanFinding:
+def _describe_failure(control: Control, node: str, detail: str, fix: str) -> ScanFinding:
     check, title = f"cis/{control.number}", f"Fails the rule “{control.title}”"
-    return ScanFinding(check=check, severity=control.severity, title=title, subject=node, detail=detail, mend=mend)
+    return ScanFinding(check=check, severity=control.severity, title=title, subject=node, detail=detail, mend=fix)
 
 
 def advise_level(level: str) -> str:
@@ -122,11 +122,11 @@ def _judge_setting(check: Setting, answer: NodeAnswer) -> Verdict:
     if check.want.test(value or check.default):
         return Verdict("pass")
     if check.component in _IN_SPEC:
-        place = f"`spec.kubernetes.{_IN_SPEC[check.component]}.args`"
+        location = f"`spec.kubernetes.{_IN_SPEC[check.component]}.args`"
     else:
-        place = "`spec.kubernetes.kubelet`" if check.component == KUBELET else "kube-proxy's configuration"
-    mend = f"Wanted: `{name}` {check.want.words}. Correct {place} and run `sloth up`, or undo the change on the node."
-    return Verdict("fail", f"{name} is {value or 'not set'}", mend)
+        location = "`spec.kubernetes.kubelet`" if check.component == KUBELET else "kube-proxy's configuration"
+    fix = f"Wanted: `{name}` {check.want.words}. Correct {location} and run `sloth up`, or undo the change on the node."
+    return Verdict("fail", f"{name} is {value or 'not set'}", fix)
 
 
 def _read_setting(check: Setting, answer: NodeAnswer) -> tuple[str, str]:

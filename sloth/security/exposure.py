@@ -73,16 +73,16 @@ def check_host(node: str, answer: NodeAnswer, reached_at: str, mesh_port: int) -
         if entrance and not public:
             continue
         severity: Severity = "high" if port in _CLUSTER_PORTS else "low" if entrance or port in _WEB else "medium"
-        mend = "Close it in the host's firewall, or limit it to known addresses. Among nodes, the mesh's port is enough."
+        fix = "Close it in the host's firewall, or limit it to known addresses. Among nodes, the mesh's port is enough."
         if entrance:
-            mend = "Limit it to known addresses in the host's firewall, yours among them. Closing it can lock you out."
+            fix = "Limit it to known addresses in the host's firewall, yours among them. Closing it can lock you out."
         yield ScanFinding(
             check="exposure/public-port" if public else "exposure/private-port",
             severity=severity if public else "low",
             title=f"A port is open to {'the internet' if public else 'the private network of a node'}",
             subject=f"{node} {port}/{protocol}",
             detail=f"{process} listens on {list_some(addresses)}, and no rule of the host's firewall closes the port",
-            mend=mend,
+            mend=fix,
         )
 
 
@@ -117,8 +117,8 @@ def check_trusted(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
     for network in sorted({answer.trusted for answer in answers.values() if answer.trusted}):
         nodes = list_some(name for name, answer in answers.items() if answer.trusted == network)
         detail = f"any machine there can read the traffic between the pods of {nodes}, and forge it past NetworkPolicies"
-        mend = "Remove it from `spec.mesh.trusted` and run `sloth up`, or add an exception if you control all its machines."
-        yield _finding("trusted-network", "medium", "Pods talk unencrypted on a network", network, (detail, mend))
+        fix = "Remove it from `spec.mesh.trusted` and run `sloth up`, or add an exception if you control all its machines."
+        yield _finding("trusted-network", "medium", "Pods talk unencrypted on a network", network, (detail, fix))
 
 
 def check_bypassed_firewalls(answers: Mapping[str, NodeAnswer]) -> Iterator[ScanFinding]:
@@ -129,8 +129,8 @@ def check_bypassed_firewalls(answers: Mapping[str, NodeAnswer]) -> Iterator[Scan
     detail = f"eBPF serves Services on {nodes}, so a machine in their network can reach pods by routing the pod range there"
     if filtered := list_some(name for name, answer in answers.items() if answer.ebpf == "early-filter"):
         detail += f"; the early filter guards {filtered} only until the next `sloth up`"
-    mend = f"Limit who reaches pods with {OWN_POLICIES}, then add an exception."
-    yield _finding("bypassed-firewall", "medium", "The pod network bypasses a host's firewall", "pod-network", (detail, mend))
+    fix = f"Limit who reaches pods with {OWN_POLICIES}, then add an exception."
+    yield _finding("bypassed-firewall", "medium", "The pod network bypasses a host's firewall", "pod-network", (detail, fix))
 
 
 def check_services(services: Iterable[Object]) -> Iterator[ScanFinding]:
@@ -142,17 +142,17 @@ def check_services(services: Iterable[Object]) -> Iterator[ScanFinding]:
         numbers = list_some(str(each["port"]) for each in ports)
         if spec.get("externalIPs"):
             detail = f"it takes traffic for {list_some(spec['externalIPs'])}, port {numbers}"
-            mend = "Remove `spec.externalIPs`; use an Ingress or a load balancer."
-            yield _finding("external-ip", "medium", "A Service claims external addresses", subject, (detail, mend))
+            fix = "Remove `spec.externalIPs`; use an Ingress or a load balancer."
+            yield _finding("external-ip", "medium", "A Service claims external addresses", subject, (detail, fix))
         if spec.get("type") == "NodePort":
             detail = f"port {list_some(str(each.get('nodePort')) for each in ports)} of every node leads to it"
-            mend = "Use the type ClusterIP, unless clients outside need it."
-            yield _finding("node-port", "low", "A Service has a port on nodes", subject, (detail, mend))
+            fix = "Use the type ClusterIP, unless clients outside need it."
+            yield _finding("node-port", "low", "A Service has a port on nodes", subject, (detail, fix))
         internal = any(_INTERNAL.fullmatch(f"{key}={value}") for key, value in annotations.items())
         if spec.get("type") == "LoadBalancer" and not is_limited(service) and not internal:
             severity: Severity = "low" if all(each["port"] in _WEB for each in ports) else "medium"
-            mend = "Set `spec.loadBalancerSourceRanges`, or add an exception if it is meant to be public."
-            yield _finding("load-balancer", severity, "A load balancer allows everybody", subject, (f"port {numbers}", mend))
+            fix = "Set `spec.loadBalancerSourceRanges`, or add an exception if it is meant to be public."
+            yield _finding("load-balancer", severity, "A load balancer allows everybody", subject, (f"port {numbers}", fix))
 
 
 def report_ignored_ranges(service: Ignored) -> ScanFinding:
@@ -191,8 +191,8 @@ def check_bypassed_ranges(services: Iterable[Object], pods: Sequence[Object]) ->
         if numbers:
             title, subject = "Host ports bypass a load balancer's source ranges", f"{meta['namespace']}/{meta['name']}"
             detail = f"whoever reaches port {list_some(map(str, sorted(numbers)))} of its pods' nodes gets in"
-            mend = "Remove `hostPort` from its pods, or add an exception if a firewall in front of the nodes closes it."
-            yield _finding("bypassed-ranges", "medium", title, subject, (detail, mend))
+            fix = "Remove `hostPort` from its pods, or add an exception if a firewall in front of the nodes closes it."
+            yield _finding("bypassed-ranges", "medium", title, subject, (detail, fix))
 
 
 def _host_ports(pod: Object) -> Iterator[Object]:

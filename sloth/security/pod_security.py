@@ -58,24 +58,24 @@ def check_namespace(namespace: Mapping[str, Any], answers: Sequence[Answer]) -> 
     yield from (NotChecked("pod-security", f"{name}: {each}") for each in baseline if each.startswith(_INCOMPLETE))
     intended = name in _SYSTEM or level == "privileged"
     if pods := [each for each in baseline if _VIOLATION.match(each)]:
-        mend = "Remove these privileges from the pods, or add an exception if they need them."
-        yield _finding("baseline", "low" if intended else "high", "Pods can take over their node", name, (pods, mend))
+        fix = "Remove these privileges from the pods, or add an exception if they need them."
+        yield _finding("baseline", "low" if intended else "high", "Pods can take over their node", name, (pods, fix))
     elif pods := [each for each in restricted if _VIOLATION.match(each)]:
-        mend = (
+        fix = (
             "Give their containers a `securityContext` with `runAsNonRoot: true`, `allowPrivilegeEscalation: false`,"
             " `capabilities: {drop: [ALL]}` and `seccompProfile: {type: RuntimeDefault}`."
         )
-        yield _finding("restricted", "low", "Pods have more permissions than most programs need", name, (pods, mend))
+        yield _finding("restricted", "low", "Pods have more permissions than most programs need", name, (pods, fix))
     if answers[2:] and not intended:
         yield from _check_enforcement(name, answers[2], is_violated=any(map(_VIOLATION.match, baseline)))
 
 
 def _check_enforcement(name: str, answer: Answer, *, is_violated: bool) -> Iterator[ScanFinding | NotChecked]:
     if answer.status < 400:
-        mend = f"Run `sloth kube label namespace {name} {_ENFORCE}=baseline --overwrite`."
+        fix = f"Run `sloth kube label namespace {name} {_ENFORCE}=baseline --overwrite`."
         if is_violated:
-            mend = f"First remove the privileges of its pods, or they cannot be created again. {mend}"
-        words = ["a dry run of a pod with hostPID was accepted"], mend
+            fix = f"First remove the privileges of its pods, or they cannot be created again. {fix}"
+        words = ["a dry run of a pod with hostPID was accepted"], fix
         yield _finding("not-enforced", "medium", "Whoever may create a pod may take over a node", name, words)
     elif not re.search(rb"violates PodSecurity|denied (the )?request", answer.body):  # the latter: a webhook or a policy
         why = fault(answer, build_requests(name)[2]).summary
@@ -83,6 +83,6 @@ def _check_enforcement(name: str, answer: Answer, *, is_violated: bool) -> Itera
 
 
 def _finding(check: str, severity: Severity, title: str, namespace: str, words: tuple[list[str], str]) -> ScanFinding:
-    seen, mend = words
+    seen, fix = words
     detail = "; ".join(seen[:5]) + (f"; also {list_some(each.split()[0].rstrip(':') for each in seen[5:])}" if seen[5:] else "")
-    return ScanFinding(check=f"pod-security/{check}", severity=severity, title=title, subject=namespace, detail=detail, mend=mend)
+    return ScanFinding(check=f"pod-security/{check}", severity=severity, title=title, subject=namespace, detail=detail, mend=fix)

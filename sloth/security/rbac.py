@@ -27,8 +27,8 @@ def check_rbac(roles: Sequence[Object], bindings: Sequence[Object]) -> Iterator[
         reference, namespace = binding["roleRef"], binding["metadata"].get("namespace")
         given = f"{reference['kind']} {f'{namespace}/' if reference['kind'] == 'Role' else ''}{reference['name']}"
         for subject in binding.get("subjects") or ():
-            place = f"{subject.get('namespace') or namespace}/" if subject["kind"] == "ServiceAccount" else ""
-            who = f"{subject['kind']} {place}{subject['name']}"
+            prefix = f"{subject.get('namespace') or namespace}/" if subject["kind"] == "ServiceAccount" else ""
+            who = f"{subject['kind']} {prefix}{subject['name']}"
             holders.setdefault(given, []).append(who)
             yield from _check_binding(binding, given, who, almighty=given in almighty)
     for role in roles:

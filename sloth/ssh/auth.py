@@ -94,8 +94,8 @@ class Trust:
         first = tuple(name for kind, names in ALGORITHMS.items() if kind in known for name in names)
         bare_prints = self._prints - {fingerprint(key) for key in self._keys}
         rest = [names for kind, names in ALGORITHMS.items() if kind not in known] if bare_prints else []
-        rounds = [first, *rest] if first else rest
-        return [_CERTIFICATES, *rounds] if self._login.host_authorities else rounds
+        algorithm_sets = [first, *rest] if first else rest
+        return [_CERTIFICATES, *algorithm_sets] if self._login.host_authorities else algorithm_sets
 
     def accepts(self, shown: str, certificate: str = "") -> bool:
         """Return whether the host key `shown`, with its optional `certificate`, is accepted for this host."""

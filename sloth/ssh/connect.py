@@ -112,11 +112,11 @@ class Connector:
         for way in self._relays.list_ways(login) if login.mesh_address else ():
             yield way, stretched(_STAGGER)
 
-    def _follow(self, way: Login, start: float, turn: Turn) -> tuple[Login, Wire]:
+    def _follow(self, way: Login, start: float, contender: Turn) -> tuple[Login, Wire]:
         with ExitStack() as stack:
             if not way.address:  # one login to the relay serves all attempts
                 stack.enter_context(self._relays.hold(way.relays[0]))
-            return way, self._keep_trying(way, partial(self._verified, way, turn=turn), turn, start)
+            return way, self._keep_trying(way, partial(self._verified, way, turn=contender), contender, start)
 
     def _open_relay(self, relay: Login, cleanup: ExitStack) -> Wire:
         """Log in to a relay node. Try only once, because other relays are available."""
@@ -126,7 +126,7 @@ class Connector:
         cleanup.callback(connector._drop, wire, relay)
         return wire
 
-    def _keep_trying(self, login: Login, attempt: Callable[[float], Wire], turn: Turn, start: float) -> Wire:
+    def _keep_trying(self, login: Login, attempt: Callable[[float], Wire], contender: Turn, start: float) -> Wire:
         """Repeat `attempt` until the login's time limit, counted from `start`, expires. `attempt` gets the banner timeout."""
         tries, slow = 0, False
         while True:
@@ -143,12 +143,12 @@ class Connector:
                 once_more = trouble.kind == "slow" and not slow and self._patience.slow > 1
                 slow = slow or once_more
                 seconds = stretched(trouble.patience(login.patience or self._patience.total, self._patience.auth))
-                is_over = time.monotonic() - start + pause > seconds or not turn.may_retry
+                is_over = time.monotonic() - start + pause > seconds or not contender.may_retry
                 if is_over and not once_more:
                     raise trouble.final(tries, time.monotonic() - start) from cause
                 log.debug("%s: %s; trying again in %.1f s", login.node, cause, pause)
-            turn.give_way()
-            turn.pause(pause)
+            contender.give_way()
+            contender.pause(pause)
 
     def release(self, login: Login) -> None:
         """Release a session's bastion; the last session closes the bastion's connection."""
@@ -216,14 +216,14 @@ class Connector:
         self._drop(wire, login)
         return [shown]
 
-    def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float, turn: Turn) -> Wire:
+    def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float, contender: Turn) -> Wire:
         from sloth.ssh.transport import Wire
 
-        sock = self._dial(login, turn)
+        sock = self._dial(login, contender)
         wire = Wire(sock, key_types, banner)
-        turn.is_answered = lambda: bool(wire.remote_version)
+        contender.is_answered = lambda: bool(wire.remote_version)
         try:
-            turn.pause()  # a way that has lost meanwhile is not worth a handshake
+            contender.pause()  # a way that has lost meanwhile is not worth a handshake
             wire.handshake()
         except BaseException as cause:
             self._drop(wire, login)
@@ -236,19 +236,19 @@ class Connector:
         wire.end()
         self.release(login)
 
-    def _dial(self, login: Login, turn: Turn) -> Any:
+    def _dial(self, login: Login, contender: Turn) -> Any:
         if not login.address:
             return self._relays.dial(login)
         if login.direct_first:
             with suppress(OSError):
-                sock = self._dial_directly(login, turn)
+                sock = self._dial_directly(login, contender)
                 self._count_user(login)
                 return sock
         if login.bastion is not None:
             return self._through(login.bastion, login, self._patience.dial)
         if login.proxy_command:
             return ProxySocket(login.proxy_command)
-        return self._dial_directly(login, turn)
+        return self._dial_directly(login, contender)
 
     def _count_user(self, login: Login) -> None:
         """Count a user of the login's bastion, even if the connection bypassed it, because `release` cannot tell the route."""
@@ -257,16 +257,16 @@ class Connector:
             with self._lock:
                 shared.users += 1
 
-    def _dial_directly(self, login: Login, turn: Turn) -> socket.socket:
-        place, seconds = (login.address, login.port), stretched(self._patience.dial)
+    def _dial_directly(self, login: Login, contender: Turn) -> socket.socket:
+        address, seconds = (login.address, login.port), stretched(self._patience.dial)
         sock = None
-        if turn.has_head_start:
+        if contender.has_head_start:
             # The kernel decides whether the host is late. By our own clock, every host would be while this process is busy.
             with suppress(TimeoutError):
-                sock = socket.create_connection(place, timeout=min(seconds, stretched(_PROMPT)))
+                sock = socket.create_connection(address, timeout=min(seconds, stretched(_PROMPT)))
         if sock is None:
-            turn.give_way()
-            sock = socket.create_connection(place, timeout=seconds)
+            contender.give_way()
+            sock = socket.create_connection(address, timeout=seconds)
         # Without it, small packets of ours wait for the peer's delayed acknowledgement: 40 ms for each exchange.
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_USER_TIMEOUT"):

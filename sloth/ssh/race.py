@@ -77,23 +77,23 @@ class Race(Generic[T]):
             self._over.set()
 
     def _start(self, index: int, way: Callable[[Turn], T]) -> Turn:
-        turn = Turn(self._signals)
+        contender = Turn(self._signals)
         with self._changed:
             self._running += 1
         # A daemon: a loser may still wait for its TCP connection when the command ends.
-        threading.Thread(target=self._follow, args=(index, way, turn), name="ssh-way", daemon=True).start()
-        return turn
+        threading.Thread(target=self._follow, args=(index, way, contender), name="ssh-way", daemon=True).start()
+        return contender
 
-    def _await_turn(self, turn: Turn, seconds: float) -> None:
+    def _await_turn(self, contender: Turn, seconds: float) -> None:
         with self._changed:
             for _ in range(_HEAD_STARTS):
-                has_ended = self._changed.wait_for(lambda: self._over.is_set() or not turn.has_head_start, seconds)
-                if has_ended or not turn.is_answered():
+                has_ended = self._changed.wait_for(lambda: self._over.is_set() or not contender.has_head_start, seconds)
+                if has_ended or not contender.is_answered():
                     return
 
-    def _follow(self, index: int, way: Callable[[Turn], T], turn: Turn) -> None:
+    def _follow(self, index: int, way: Callable[[Turn], T], contender: Turn) -> None:
         try:
-            self._finish(way(turn))
+            self._finish(way(contender))
         except Beaten:
             pass
         except Exception as error:
@@ -101,7 +101,7 @@ class Race(Generic[T]):
         finally:
             with self._changed:
                 self._running -= 1
-            turn.give_way()
+            contender.give_way()
 
     def _finish(self, result: T) -> None:
         with self._changed:

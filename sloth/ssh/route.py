@@ -181,13 +181,13 @@ class SshRoute:
 
     def _adopt(self, endpoint: ApiEndpoint, link: Link, failures: Mapping[int, Exception]) -> Link:
         """Move the node that won the race to the front of the list, and report why the nodes before it were skipped."""
-        place = self._endpoints.index(endpoint)
-        reasons = [_describe_skip(skipped, failures.get(index)) for index, skipped in enumerate(self._endpoints[:place])]
+        position = self._endpoints.index(endpoint)
+        reasons = [_describe_skip(skipped, failures.get(index)) for index, skipped in enumerate(self._endpoints[:position])]
         if endpoint is not self._before:
             for why in filter(None, reasons or [self._lost]):
                 self._report(f"{why}: connecting through {endpoint.login.node}")
         self._before, self._lost = endpoint, ""
-        self._endpoints = (*self._endpoints[place:], *self._endpoints[:place])
+        self._endpoints = (*self._endpoints[position:], *self._endpoints[:position])
         return link
 
     def _forget(self, wire: Wire, endpoint: ApiEndpoint) -> None:

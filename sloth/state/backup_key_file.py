@@ -56,13 +56,13 @@ def parse_key_file(text: bytes) -> KeyFile:
         return KeyFile()
 
 
-def read_own_key_file(place: Place, record: Record) -> KeyFile:
+def read_own_key_file(location: Place, record: Record) -> KeyFile:
     """Return the file of the current backup key, or an empty file unless that key has sealed it. Raises StateError."""
     ring = keyring(record)[:1]
     if not (ring and ring[0].key):
         return KeyFile()
     name = _name_file(record.cluster, fingerprint(ring[0].certificate))
-    text = place.read(name)
+    text = location.read(name)
     with suppress(ValueError, AttributeError):
         if is_sealed(json.loads(text), name, ring):
             return parse_key_file(text)
@@ -70,7 +70,7 @@ def read_own_key_file(place: Place, record: Record) -> KeyFile:
 
 
 def update_key_file(
-    place: Place,
+    location: Place,
     record: Record,
     *,
     team: Collection[str],
@@ -82,7 +82,7 @@ def update_key_file(
 
     With `only_passphrase`, the passphrases of earlier calls stop opening the file.
     """
-    ring, stored = keyring(record), read_own_key_file(place, record)
+    ring, stored = keyring(record), read_own_key_file(location, record)
     wanted = replace(
         stored,
         team=_select_readers(team),
@@ -100,10 +100,10 @@ def update_key_file(
     added = [base64.b64encode(crypt.seal(plain, passphrase, {})).decode()] if passphrase else []
     wanted = replace(wanted, for_ssh=_encrypt_for_ssh(plain, wanted.readers), for_passphrases=(*others, *added))
     name = _name_file(record.cluster, wanted.keys[0])
-    place.write(name, json.dumps(with_seal(msgspec.to_builtins(wanted), name, ring[0])).encode() + b"\n")
+    location.write(name, json.dumps(with_seal(msgspec.to_builtins(wanted), name, ring[0])).encode() + b"\n")
     if not stored.keys and (wanted.readers or wanted.for_passphrases):  # otherwise only the old file still opens older backups
         for replaced in list_replaced(ring[0].certificate):
-            place.delete(_name_file(record.cluster, replaced))
+            location.delete(_name_file(record.cluster, replaced))
     return wanted
 
 

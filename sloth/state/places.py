@@ -37,13 +37,13 @@ def state_at(url: str, data: Path, cluster: str) -> RecordStore:
 
     if _here(url):
         return StateFile(data, cluster, lambda: keys_for(data, cluster, shared=False))
-    place = parse_url(url)
-    if place.scheme == "file":
-        return StateFile(place.folder, cluster, lambda: keys_for(data, cluster, shared=False), data)
+    location = parse_url(url)
+    if location.scheme == "file":
+        return StateFile(location.folder, cluster, lambda: keys_for(data, cluster, shared=False), data)
     from sloth.object_store.store import connect
     from sloth.state.in_bucket import StateObject
 
-    return StateObject(connect(place), cluster, lambda: keys_for(data, cluster, shared=True), data)
+    return StateObject(connect(location), cluster, lambda: keys_for(data, cluster, shared=True), data)
 
 
 def clusters_at(url: str, data: Path) -> list[str]:
@@ -52,13 +52,13 @@ def clusters_at(url: str, data: Path) -> list[str]:
 
     if _here(url):
         return list_clusters(data)
-    place = parse_url(url)
-    if place.scheme == "file":
-        return list_clusters(place.folder)
+    location = parse_url(url)
+    if location.scheme == "file":
+        return list_clusters(location.folder)
     from sloth.object_store.store import connect
     from sloth.state.in_bucket import clusters_in
 
-    return clusters_in(connect(place))
+    return clusters_in(connect(location))
 
 
 def find_local_address(data: Path, cluster: str) -> str | None:
@@ -83,10 +83,10 @@ def is_same_store(one: str, other: str, data: Path) -> bool:
     """Tell whether two addresses differ only in spelling or login. Raises UsageError."""
 
     def identify(url: str) -> tuple[str, ...]:
-        place = parse_url(url) if url else None
-        if place is None or place.scheme == "file":
-            return (os.path.realpath(place.folder if place else data),)
-        return place.at(""), place.endpoint.rstrip("/"), place.params.get("storage_account", "")
+        location = parse_url(url) if url else None
+        if location is None or location.scheme == "file":
+            return (os.path.realpath(location.folder if location else data),)
+        return location.at(""), location.endpoint.rstrip("/"), location.params.get("storage_account", "")
 
     return identify(one) == identify(other)
 

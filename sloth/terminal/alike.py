@@ -24,8 +24,8 @@ def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T
     keys = [key(item) for item in items]
     counts = Counter(keys)
     groups: dict[Hashable, list[T]] = {}
-    for place, (item, shared) in enumerate(zip(items, keys, strict=True)):
-        groups.setdefault((shared,) if counts[shared] > MANY else place, []).append(item)
+    for position, (item, shared) in enumerate(zip(items, keys, strict=True)):
+        groups.setdefault((shared,) if counts[shared] > MANY else position, []).append(item)
     return list(groups.values())
 
 

@@ -73,8 +73,8 @@ def names(resources: Iterable[Resource], *, core: bool) -> dict[str, Any]:
 
 def one(resources: Iterable[Resource], path: str) -> dict[str, Any] | None:
     """Return the resource list for a path such as `/api/v1` or `/apis/apps/v1`, or None for any other path."""
-    prefix, _, place = path.strip("/").partition("/")
-    found = [each for each in resources if each.api_version == place and prefix == ("apis" if each.group else "api")]
+    prefix, _, group_version = path.strip("/").partition("/")
+    found = [each for each in resources if each.api_version == group_version and prefix == ("apis" if each.group else "api")]
     if not found:
         return None
     listed: list[dict[str, Any]] = []
@@ -84,4 +84,4 @@ def one(resources: Iterable[Resource], path: str) -> dict[str, Any] | None:
         listed.append({"name": each.plural, "singularName": each.singular, "kind": each.kind, **head, **more})
         for part, (*kind, verbs) in _PARTS.get(each.full_name.removesuffix(".apps"), {}).items():
             listed.append({"name": f"{each.plural}/{part}", "singularName": "", **head, **_kind(*kind), "verbs": verbs})
-    return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": place, "resources": listed}
+    return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": listed}

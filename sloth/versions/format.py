@@ -101,8 +101,8 @@ def _support(document: Mapping[str, Any], product: str) -> dict[str, str]:
     return {release: days[release] for release in sorted(days, key=numbers, reverse=True)}
 
 
-def _day(value: object, place: str) -> date:
+def _day(value: object, field_path: str) -> date:
     try:
         return date.fromisoformat(str(value))
     except ValueError:
-        raise ValueError(f"`{place}` is not a day, such as 2027-06-28") from None
+        raise ValueError(f"`{field_path}` is not a day, such as 2027-06-28") from None

@@ -30,11 +30,11 @@ class ButtonPlan(BaseModel):
     container: str = Field(default="", description="The name of the debug container that the action adds.")
 
 
-async def plan_button(scope: Scope, mend: Mend) -> ButtonPlan:
+async def plan_button(scope: Scope, fix: Mend) -> ButtonPlan:
     """Plan the action of a button, and store the plan for the scope's user. Raises SlothError or ManyErrors."""
     warnings: list[str] = []
     listening = replace(scope, client=scope.client.with_warnings(warnings.append))
-    plan, parts = await make_plan(listening, mend, via="page", queue="buttons")
+    plan, parts = await make_plan(listening, fix, via="page", queue="buttons")
     steps = [step for part in parts for step in part.steps]
     losses = dict.fromkeys(replace(loss, text=clean(loss.text)) for step in steps for loss in step.losses)
     return ButtonPlan(plan=plan, losses=list(losses), warnings=list(map(clean, warnings)), confirm=plan.confirm)

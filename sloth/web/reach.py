@@ -73,8 +73,8 @@ async def find_reach(clusters: ClusterManager, scope: Scope, kinds: Sequence[str
     if await client.may("list", "*", EVERYWHERE):
         return Reach(namespace="", denied=[])
     own = await list_own_namespaces(clusters, scope)
-    places = list(dict.fromkeys(filter(None, [EVERYWHERE, scope.namespace, *own[:MOST_TRIED]])))
-    home = await _find_place(client, "pods", places) or next(iter(own), "")
+    namespaces = list(dict.fromkeys(filter(None, [EVERYWHERE, scope.namespace, *own[:MOST_TRIED]])))
+    home = await _find_place(client, "pods", namespaces) or next(iter(own), "")
     knows_all = bool(home) and len(own) <= MOST_TRIED
 
     async def is_denied(kind: str) -> bool:
@@ -84,15 +84,15 @@ async def find_reach(clusters: ClusterManager, scope: Scope, kinds: Sequence[str
             return False
         if not resource.namespaced:
             return not await client.may("list", resource)
-        return knows_all and not await _find_place(client, kind, places)
+        return knows_all and not await _find_place(client, kind, namespaces)
 
     answers = await asyncio.gather(*map(is_denied, kinds))
     denied = [kind for kind, answer in zip(kinds, answers, strict=True) if answer]
     return Reach(namespace="" if home == EVERYWHERE else home, denied=denied)
 
 
-async def _find_place(client: AsyncClient, kind: str, places: Sequence[str]) -> str:
-    for place in places:
-        if await client.may("list", kind, place):
-            return place
+async def _find_place(client: AsyncClient, kind: str, namespaces: Sequence[str]) -> str:
+    for namespace in namespaces:
+        if await client.may("list", kind, namespace):
+            return namespace
     return ""

@@ -114,11 +114,11 @@ async def _find_asked_rights(reader: Reader, home: str) -> list[Right]:
         kind = find_builtin(words[at + 1]) if word in _VERBS and len(words[at + 1]) > 2 else None
         if kind is None or words[at + 1] == "service":  # "cannot access the service" is about the network
             continue
-        places = await reader.list_names("namespaces") or []
-        place = next((each for each in words[at + 2 : at + 6] if each in places), home)
+        namespaces = await reader.list_names("namespaces") or []
+        namespace = next((each for each in words[at + 2 : at + 6] if each in namespaces), home)
         everywhere = not kind.namespaced or {"namespaces", "cluster-wide"} & set(words[at + 2 :])
         resource = "pods/log" if words[at + 1 : at + 3] == ["pod", "logs"] else kind.plural
-        rights.append(Right(_VERBS[word], kind.group, resource, "" if everywhere else place))
+        rights.append(Right(_VERBS[word], kind.group, resource, "" if everywhere else namespace))
     return rights[:3]
 
 
@@ -129,12 +129,12 @@ async def _read_bindings(reader: Reader, home: str, account: str) -> tuple[list[
         label, reference = f"{binding['kind']} {binding['metadata']['name']}", binding["roleRef"]
         role_label, accounts = f"{reference['kind']} {reference['name']}", _list_accounts(binding)
         if (home, account) not in accounts:
-            for place, name in accounts:
-                alike = name == account or (place == home and find_nearest(account, [name]))
-                existing = await reader.list_names("serviceaccounts", place) if alike else None
+            for namespace, name in accounts:
+                alike = name == account or (namespace == home and find_nearest(account, [name]))
+                existing = await reader.list_names("serviceaccounts", namespace) if alike else None
                 if existing is not None and name not in existing:
-                    flaws.append(f"{label} names the ServiceAccount {place}/{name}, not {home}/{account}")
-                elif place == home and account == "default":
+                    flaws.append(f"{label} names the ServiceAccount {namespace}/{name}, not {home}/{account}")
+                elif namespace == home and account == "default":
                     grants.append(f"{label} is for the ServiceAccount {name}, not for default")
         elif await _lacks_role(reader, binding):
             flaws.append(f"{label} names the {role_label}, which is not found")

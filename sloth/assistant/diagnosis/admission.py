@@ -100,8 +100,8 @@ def _explain_security(case: Case, level: str, violations: str, evidence: Sequenc
         for each in list_containers(spec):
             merge(each, {"securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}})
 
-    mendable = broken <= _RESTRICTED and "must not" not in violations
-    fix = Fix(f"Run {case.label} without root and privileges", restrict) if mendable else None
+    is_fixable = broken <= _RESTRICTED and "must not" not in violations
+    fix = Fix(f"Run {case.label} without root and privileges", restrict) if is_fixable else None
     advice = "Its image must work as another user than root." if fix else "Drop these privileges, or use another namespace."
     summary = f"its pods break the Pod Security level {level} of the namespace: {', '.join(sorted(broken))}"
     return case.conclude("pod-security", summary, evidence, fix, advice=advice)

@@ -177,18 +177,18 @@ def _find_called(
 async def explain_name(case: Case, host: str, services: Sequence[Object], evidence: Sequence[Evidence]) -> Cause | None:
     """Return the cause for a call to a host name that no Service has, or None if the name is outside the cluster."""
     name = _IN_CLUSTER.fullmatch(host.rstrip("."))
-    places = {each["metadata"]["namespace"] for each in services}
-    if name is None or host == "localhost" or (name[2] and not name[3] and name[2] not in places):
+    namespaces = {each["metadata"]["namespace"] for each in services}
+    if name is None or host == "localhost" or (name[2] and not name[3] and name[2] not in namespaces):
         return None
-    place = name[2] or case.namespace
-    if await case.reader.try_list("services", place) is None:
+    namespace = name[2] or case.namespace
+    if await case.reader.try_list("services", namespace) is None:
         return None
-    near = find_nearest(name[1], [x["metadata"]["name"] for x in services if x["metadata"]["namespace"] == place])
+    near = find_nearest(name[1], [x["metadata"]["name"] for x in services if x["metadata"]["namespace"] == namespace])
     elsewhere = [x["metadata"]["namespace"] for x in services if x["metadata"]["name"] == name[1]]
     summary = f"{case.who} calls a name that no Service has"
     if not near and len(elsewhere) != 1:
         return case.conclude("unknown-service", summary, evidence, advice="Create that Service, or correct the name.")
-    meant = f"{name[1]}.{elsewhere[0]}" if len(elsewhere) == 1 else f"{near}.{place}"
+    meant = f"{name[1]}.{elsewhere[0]}" if len(elsewhere) == 1 else f"{near}.{namespace}"
     meant = meant.removesuffix(f".{case.namespace}")
     where = " in that namespace" if elsewhere else ""
     return case.conclude("unknown-service", f"{summary}{where}; {meant} exists", evidence, guess=f"Let {case.label} call {meant}")

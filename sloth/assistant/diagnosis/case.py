@@ -84,9 +84,9 @@ class Case:
             cause = replace(cause, pod=refer(self.pod), container=self.name)
         if not isinstance(fix, Fix):
             return replace(cause, fix=fix)
-        mend = self._build_mend(fix)
+        workload_fix = self._build_mend(fix)
         advice = f"{fix.title}, where it is defined: this {self.owner['kind']} cannot be changed so in place."
-        return replace(cause, fix=mend, advice=cause.advice if mend else advice)
+        return replace(cause, fix=workload_fix, advice=cause.advice if workload_fix else advice)
 
     def fix_container(self, title: str, values: Map) -> Fix:
         """Return a Fix that merges `values` into the container. A value of None deletes its key."""

@@ -147,15 +147,15 @@ async def _answer(
     asking: _Asking, start: Callable[[Reader], Awaitable[Start]], withhold: Collection[str], complaint: str
 ) -> Answer:
     report = await investigate(asking.scope, start, complaint)
-    mends = _choose_mends(report.causes[:MOST_SHOWN])
+    fixes = _choose_mends(report.causes[:MOST_SHOWN])
     seconds = stretched(_OUTAGE_SECONDS if report.api_is_down else _PLAN_SECONDS)
     with name_step(f"Planning the fix, for at most {seconds:g} s"):
-        proposed = await asyncio.gather(*(_try_propose(asking.scope, each, seconds) for each in mends))
+        proposed = await asyncio.gather(*(_try_propose(asking.scope, each, seconds) for each in fixes))
     data: dict[str, Any] = {
         "subject": asking.subject,
         "verdict": report.verdict,
         "causes": [
-            describe_cause(x, proposed[mends.index(x.fix)] if x.fix in mends else "", withhold, report.ages)
+            describe_cause(x, proposed[fixes.index(x.fix)] if x.fix in fixes else "", withhold, report.ages)
             for x in report.causes
         ],
         **describe_facts(report, withhold),
@@ -170,19 +170,19 @@ async def _answer(
 
 def _choose_mends(causes: Sequence[Cause]) -> list[Mend]:
     """Choose the fixes to plan. Few operations are chosen, because each plan costs a process and an inspection of all nodes."""
-    mends: list[Mend] = []
-    for mend in (each.fix for each in causes):
-        if mend and mend not in mends:
-            mends.append(mend)
-    operations = [each for each in mends if isinstance(each.changes[0], RunOperation)]
-    return [each for each in mends if each not in operations[_MOST_OPERATIONS:]][:_MOST_PLANS]
+    fixes: list[Mend] = []
+    for fix in (each.fix for each in causes):
+        if fix and fix not in fixes:
+            fixes.append(fix)
+    operations = [each for each in fixes if isinstance(each.changes[0], RunOperation)]
+    return [each for each in fixes if each not in operations[_MOST_OPERATIONS:]][:_MOST_PLANS]
 
 
-async def _try_propose(scope: Scope, mend: Mend, seconds: float) -> Plan | str:
+async def _try_propose(scope: Scope, fix: Mend, seconds: float) -> Plan | str:
     """Return the plan for a fix, or the reason why planning failed."""
     try:
         async with asyncio.timeout(seconds):
-            return await propose(scope, mend)
+            return await propose(scope, fix)
     except TimeoutError:
         return f"timed out after {seconds:g} s"
     except (SlothError, ManyErrors) as error:

@@ -141,13 +141,13 @@ async def _gather_warnings(reader: Reader, items: Sequence[Object], workloads: S
     for item in workloads:
         subjects |= {_identify(pod): (str(refer(item)), pod) for pod in await list_pods_of(reader, item)}
     # Events of objects without a namespace are kept in `default`.
-    places = {EVERYWHERE} if reader.surveyed == EVERYWHERE else {place or "default" for _, place, _ in subjects}
+    namespaces = {EVERYWHERE} if reader.surveyed == EVERYWHERE else {namespace or "default" for _, namespace, _ in subjects}
     found: dict[tuple[str, str, Standing], Repeated] = {}
-    for event in await gather_lists(map(reader.list_warnings, sorted(places))):
-        kind, place, name = (text(part(event, "involvedObject"), key) for key in ("kind", "namespace", "name"))
-        subject = subjects.get((kind, place, name))
+    for event in await gather_lists(map(reader.list_warnings, sorted(namespaces))):
+        kind, namespace, name = (text(part(event, "involvedObject"), key) for key in ("kind", "namespace", "name"))
+        subject = subjects.get((kind, namespace, name))
         if not subject and kind == "ReplicaSet":  # its name is that of its Deployment and a hash
-            subject = subjects.get(("Deployment", place, name.rpartition("-")[0]))
+            subject = subjects.get(("Deployment", namespace, name.rpartition("-")[0]))
         age = reader.measure_age(last_seen(event))
         if subject and age < _LATELY:
             label, item = subject

@@ -95,8 +95,8 @@ def _choose_cases(groups: Sequence[Sequence[Case]]) -> list[Case]:
         waited = min(map(_measure_age, group), default=0)
         due = [case for case in group if _measure_age(case) >= (_FRESH if _get_count(case).is_read else _FRESH_UNREAD)]
         due = [case for case in due if text(case.spec, "nodeName") not in case.reader.silent_kubelets]
-        for turn, case in enumerate(sorted(due, key=_measure_age, reverse=True)):
-            ranked.append(((turn, -waited, not case.container.get("ports")), case))
+        for position, case in enumerate(sorted(due, key=_measure_age, reverse=True)):
+            ranked.append(((position, -waited, not case.container.get("ports")), case))
     ordered = [case for _, case in sorted(ranked, key=lambda pair: pair[0])]
     failing = sorted((case for case in ordered if _get_count(case).code), key=_measure_age, reverse=True)
     return list({_identify(case): case for case in (*failing[: MOST_READS // 2], *ordered)}.values())

@@ -74,12 +74,12 @@ def _find_near_image(image: str, known: list[str], *, other_tag: bool) -> str:
     if tags := [their_tag for theirs, their_tag in pairs if theirs == repository]:
         near = tag if tag in tags else tags[0] if len(tags) == 1 else find_nearest(tag, tags)
         return f"{repository}:{near}" if near and other_tag else ""
-    place, _, name = repository.rpartition("/")
+    prefix, _, name = repository.rpartition("/")
     alike = [theirs.rpartition("/")[::2] for theirs, their_tag in pairs if their_tag == tag]
     # One part at a time: a long registry in common would make all names look near.
-    if near := find_nearest(name, [theirs for their_place, theirs in alike if their_place == place]):
-        return f"{place}/{near}:{tag}".lstrip("/")
-    near = find_nearest(place, [their_place for their_place, theirs in alike if theirs == name])
+    if near := find_nearest(name, [theirs for their_prefix, theirs in alike if their_prefix == prefix]):
+        return f"{prefix}/{near}:{tag}".lstrip("/")
+    near = find_nearest(prefix, [their_prefix for their_prefix, theirs in alike if theirs == name])
     return f"{near}/{name}:{tag}" if near else ""
 
 

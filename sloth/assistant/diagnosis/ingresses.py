@@ -96,28 +96,30 @@ def _check_backend(ingress: Object, backend: Map, services: dict[str, Object]) -
         evidence = quote("status", f"Services in its namespace: {', '.join(list(services)[:8]) or 'none'}")
         guess = f"Let {refer(ingress)} send to {meant}" if meant else ""
         return conclude(ingress, "ingress-backend", f"its backend, the Service {name}, is not found", evidence, guess=guess)
-    spec, mend = deepcopy(ingress["spec"]), None
+    spec, port_fix = deepcopy(ingress["spec"]), None
     if len(ports) == 1:
         for each in list_backends(spec):
             each.update({"port": {"number": ports[0]["port"]}} if each == backend else {})
         patch = {"spec": {key: spec[key] for key in ("rules", "defaultBackend") if key in spec}}
-        mend = mend_object(ingress, f"Let {refer(ingress)} send to {name}:{ports[0]['port']}", patch)
+        port_fix = mend_object(ingress, f"Let {refer(ingress)} send to {name}:{ports[0]['port']}", patch)
     offered = ", ".join(str(each["port"]) for each in ports)
     summary = f"it sends to port {port.get('number') or port.get('name')} of {name}, which has {offered}"
-    return conclude(ingress, "ingress-port", summary, fix=mend)
+    return conclude(ingress, "ingress-port", summary, fix=port_fix)
 
 
 async def _check_secrets(reader: Reader, ingress: Object) -> list[Cause]:
-    place, entries = ingress["metadata"]["namespace"], parts(ingress["spec"], "tls")
+    namespace, entries = ingress["metadata"]["namespace"], parts(ingress["spec"], "tls")
     wanted = [text(each, "secretName") for each in entries if each.get("secretName")]
-    existing = await reader.list_names("secrets", place) if wanted else None
+    existing = await reader.list_names("secrets", namespace) if wanted else None
     issued = any(key.startswith("cert-manager.io/") for key in part(ingress["metadata"], "annotations"))
     causes = []
     for name in (each for each in wanted if existing is not None and each not in existing):
         near = (
-            "" if issued else find_nearest(name, await reader.list_names("secrets", place, fields="type=kubernetes.io/tls") or ())
+            ""
+            if issued
+            else find_nearest(name, await reader.list_names("secrets", namespace, fields="type=kubernetes.io/tls") or ())
         )
         guess = f"Let {refer(ingress)} use the Secret {near}" if near else ""
-        leads = (Target("certificates.cert-manager.io", place, name),) if issued else ()
+        leads = (Target("certificates.cert-manager.io", namespace, name),) if issued else ()
         causes.append(conclude(ingress, "ingress-tls", f"its TLS Secret {name} is not found", guess=guess, leads=leads))
     return causes

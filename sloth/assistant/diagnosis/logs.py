@@ -156,5 +156,5 @@ async def _explain_denial(case: Case, denied: re.Match[str], evidence: Sequence[
     }
     manifests = "\n---\n".join(json.dumps({"apiVersion": f"{_RBAC}/v1", "metadata": meta, **each}) for each in (role, binding))
     title = f"Let the ServiceAccount {case.namespace}/{account} read {resource} in its namespace"
-    mend = Mend(title=title, changes=(ApplyManifests(text=manifests),))
-    return case.conclude("rbac-denied", summary, evidence, fix=mend, doubt=doubt)
+    grant_fix = Mend(title=title, changes=(ApplyManifests(text=manifests),))
+    return case.conclude("rbac-denied", summary, evidence, fix=grant_fix, doubt=doubt)

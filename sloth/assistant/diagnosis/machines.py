@@ -87,9 +87,9 @@ def list_unchecked(view: View, *, api: bool) -> list[Cause]:
     """Return the checks that could not run, with one entry for each node that does not respond."""
     unknown = [x for x in assess(view).problems if x.severity == Severity.UNKNOWN and x.area not in _TRACED_AREAS]
     unknown = [x for x in unknown if api or x.area in _AREAS]  # the API was not asked
-    silent = sorted({x.subject for x in unknown if x.subject in view.names and not view.answered(x.subject)})
-    rows = [(x.code, f"{x.area} {x.subject}", x.summary) for x in unknown if x.subject not in silent]
-    for name in silent:
+    unreachable = sorted({x.subject for x in unknown if x.subject in view.names and not view.answered(x.subject)})
+    rows = [(x.code, f"{x.area} {x.subject}", x.summary) for x in unknown if x.subject not in unreachable]
+    for name in unreachable:
         areas = sorted({finding.area for finding in unknown if finding.subject == name})
         rows.append(("not-read", f"{', '.join(areas)} of {name}", "the node does not respond"))
     return [
@@ -155,9 +155,9 @@ def _find_crashing(view: View) -> Iterator[Cause]:
 
 
 def _from_problem(problem: Problem) -> Cause:
-    mend = problem.as_finding().fix
-    subject, advice = f"Node {problem.node}" if problem.node else "etcd", "" if mend else f"Next: `{problem.command}`"
-    return Cause(code=problem.kind, subject=subject, summary=problem.cause, fix=mend, advice=advice)
+    fix = problem.as_finding().fix
+    subject, advice = f"Node {problem.node}" if problem.node else "etcd", "" if fix else f"Next: `{problem.command}`"
+    return Cause(code=problem.kind, subject=subject, summary=problem.cause, fix=fix, advice=advice)
 
 
 def _from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | None:
@@ -173,15 +173,15 @@ def _from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | 
     if code == "etcd-alarm":  # every member reports it
         return _explain_alarm(finding)
     # `sloth recover` repairs only its own problems, and these are known already.
-    mend = finding.fix if finding.fix != RECOVER.fix else None
+    fix = finding.fix if finding.fix != RECOVER.fix else None
     return Cause(
         code=code,
         subject=subject,
         summary=f"etcd: {finding.summary}" if nodes and finding.area == "etcd" else finding.summary,
         severity=finding.severity,
         evidence=quote("log", *view.fact(nodes[0]).get(WORDS).splitlines()[-3:]) if nodes and finding.area == "etcd" else (),
-        fix=mend,
-        advice="" if mend else f"Next: `{finding.hint}`",
+        fix=fix,
+        advice="" if fix else f"Next: `{finding.hint}`",
         affects=tuple(f"Node {each}" for each in nodes) if len(nodes) > 1 else (),
     )
 

@@ -36,8 +36,8 @@ async def examine_node(reader: Reader, node: Object) -> list[Cause]:
     ready = found.get("Ready", {})
     causes = [explain_cordon(reader, node)] if part(node, "spec").get("unschedulable") else []
     if ready.get("status") != "True":
-        silent = ready.get("status") != "False"
-        summary = "its kubelet has stopped reporting" if silent else "its kubelet says that it is not ready"
+        is_unreachable = ready.get("status") != "False"
+        summary = "its kubelet has stopped reporting" if is_unreachable else "its kubelet says that it is not ready"
         advice = "Check that its machine runs, and that its kubelet and container runtime run and reach the API server."
         new = reader.measure_age(node["metadata"].get("creationTimestamp")) < _JOINING and ready.get("status") != "Unknown"
         evidence, weight = quote("status", text(ready, "message")), "passing" if new else "fault"
@@ -128,8 +128,8 @@ async def examine_dns(reader: Reader) -> list[Cause]:
         if outage and (count_pods(each)[1] or each["kind"] == "DaemonSet"):
             causes.append(conclude(each, outage.code, outage.summary, leads=(refer(each),)))
         elif outage:
-            mend = mend_object(each, f"Scale kube-system/{each['metadata']['name']} to 2", {"spec": {"replicas": 2}})
-            causes.append(conclude(each, outage.code, outage.summary, fix=mend))
+            fix = mend_object(each, f"Scale kube-system/{each['metadata']['name']} to 2", {"spec": {"replicas": 2}})
+            causes.append(conclude(each, outage.code, outage.summary, fix=fix))
     if not servers:  # only the spec says whether there should be one
         return [each for each in await reader.read_machines() if each.subject == "DNS"]
     if causes:

@@ -176,7 +176,7 @@ def _find_past(
     for at, line in enumerate(log):
         if line in odd:
             alike[find_shape(line.text)].append(at)
-    return {log[at] for places in alike.values() if timeline.is_over(places) for at in places}
+    return {log[at] for positions in alike.values() if timeline.is_over(positions) for at in positions}
 
 
 class _Timeline:
@@ -189,30 +189,30 @@ class _Timeline:
         self._newest_error = next((line for line in reversed(log) if line in odd and is_error(line.text)), None)
         self._served = {requests[line].path: at for at, line in enumerate(log) if line in requests and requests[line].is_served}
 
-    def is_over(self, places: Sequence[int]) -> bool:
+    def is_over(self, positions: Sequence[int]) -> bool:
         """Return whether the error at these positions of the log has ended. The lines at these positions are similar."""
-        ages = [age for at in places if (age := self._log[at].age) is not None]
-        if len(ages) < len(places) or not self._has_gone_on(places, ages[-1]):
+        ages = [age for at in positions if (age := self._log[at].age) is not None]
+        if len(ages) < len(positions) or not self._has_gone_on(positions, ages[-1]):
             return False
         started = part(part(self._case.status, "state"), "running").get("startedAt")
         if not started:  # a script that ignores a failure says `done` at once; another try takes time
-            rest = [line.text for line in self._log[places[-1] :] if not line.text[:1].isspace()]
-            has_retried = len(places) > 1 or is_warning(rest[0]) or any(map(is_blocked, rest))
+            rest = [line.text for line in self._log[positions[-1] :] if not line.text[:1].isspace()]
+            has_retried = len(positions) > 1 or is_warning(rest[0]) or any(map(is_blocked, rest))
             has_worked = has_retried or len(rest) > 1 + _CLOSING_LINES
             return has_worked and ages[-1] - (self._log[self._progress].age or 0) >= 0.5
         is_of_start = self._case.reader.measure_age(started) - ages[-1] < STARTING
         pause = max((earlier - later for earlier, later in pairwise(ages)), default=0)
         return _has_stopped(ages[-1], pause, _QUIET_AFTER_START if is_of_start else _QUIET)
 
-    def _has_gone_on(self, places: Sequence[int], age: float) -> bool:
-        case, line = self._case, self._log[places[-1]].text[:_LONGEST]
-        request = self._requests.get(self._log[places[-1]])
+    def _has_gone_on(self, positions: Sequence[int], age: float) -> bool:
+        case, line = self._case, self._log[positions[-1]].text[:_LONGEST]
+        request = self._requests.get(self._log[positions[-1]])
         missing = _MISSING_FILE.search(line)
         if path := request.path if request else missing and missing[1]:  # it may only not have been made again
-            return self._served.get(path, -1) > places[-1] or (age > UNASKED and self._progress > places[-1])
+            return self._served.get(path, -1) > positions[-1] or (age > UNASKED and self._progress > positions[-1])
         ready = case.reader.measure_age(conditions(case.pod).get("Ready", {}).get("lastTransitionTime"))
-        tried_until_ready = len(places) > 1 and "readinessProbe" in case.container and ready < age
-        return self._progress > places[-1] or tried_until_ready or self._is_superseded(line, age)
+        tried_until_ready = len(positions) > 1 and "readinessProbe" in case.container and ready < age
+        return self._progress > positions[-1] or tried_until_ready or self._is_superseded(line, age)
 
     def _is_superseded(self, line: str, age: float) -> bool:
         """Return whether a failed connection was followed by another error, which then describes the program's state."""

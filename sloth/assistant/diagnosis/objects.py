@@ -64,9 +64,9 @@ async def _examine_namespace(reader: Reader, item: Object) -> list[Cause]:
     said = {name: text(each, "message") for name, each in conditions(item).items() if each.get("status") == "True"}
     if not said:
         return []
-    place, leads = item["metadata"]["name"], []
+    namespace, leads = item["metadata"]["name"], []
     for kind in re.findall(r"(\S+?)\.? has \d+ resource", said.get("NamespaceContentRemaining", "")):
-        leads += [Target(kind, place, name) for name in (await reader.list_names(kind, place) or [])[:5]]
+        leads += [Target(kind, namespace, name) for name in (await reader.list_names(kind, namespace) or [])[:5]]
     for group, version in re.findall(r"([a-z0-9.-]+)/(v\w+): ", said.get("NamespaceDeletionDiscoveryFailure", "")):
         leads.append(Target("apiservices.apiregistration.k8s.io", "", f"{version}.{group}"))
     evidence = quote("status", *said.values())

@@ -86,8 +86,8 @@ async def check_policies(case: Case, destination: Object, port: int | None, prot
         if blocking := await _find_blocking(case.reader, call, direction):
             summary = f"no {direction} rule lets {source} call {callee}{f' on port {port}' if port else ''}"
             name = f"{source.name}-to-{callee.name}"
-            mend = _allow(call, direction, name, f"Allow {direction} from {source} to {callee}")
-            cause = _blame(blocking, f"policy-blocks-{direction}", summary, mend, str(source))
+            allow_fix = _allow(call, direction, name, f"Allow {direction} from {source} to {callee}")
+            cause = _blame(blocking, f"policy-blocks-{direction}", summary, allow_fix, str(source))
             if advice := _advise_entry(blocking, case.pod["metadata"]["namespace"]):  # a second policy would hide from the spec
                 cause = replace(cause, fix=None, advice=advice)
             peer, pod = (source, case.pod) if direction == "ingress" else (callee, destination)
@@ -117,8 +117,8 @@ async def check_dns_policy(case: Case) -> Cause | None:
     blocking = await _find_blocking(case.reader, call, "egress")
     if not blocking:
         return None
-    mend = _allow(call, "egress", f"{source.name}-to-dns", f"Allow {source} to ask the cluster's DNS")
-    return _blame(blocking, "policy-blocks-dns", f"no egress rule lets {source} ask DNS on port 53", mend, str(source))
+    fix = _allow(call, "egress", f"{source.name}-to-dns", f"Allow {source} to ask the cluster's DNS")
+    return _blame(blocking, "policy-blocks-dns", f"no egress rule lets {source} ask DNS on port 53", fix, str(source))
 
 
 async def check_way_out(case: Case) -> Cause | None:
@@ -131,28 +131,28 @@ async def check_way_out(case: Case) -> Cause | None:
     return replace(cause, doubt="the address that it calls is no Service, so the rules were not reckoned")
 
 
-def _blame(policies: list[Object], code: str, summary: str, mend: Mend | None, affected: str) -> Cause:
+def _blame(policies: list[Object], code: str, summary: str, fix: Mend | None, affected: str) -> Cause:
     direction = "ingress" if code.endswith("ingress") else "egress"
     rules = [
         f"{x['metadata']['name']} allows {json.dumps(x['spec'][direction]) if x['spec'].get(direction) else 'nothing'}"
         for x in policies
     ]
     evidence = quote("spec", *rules[:4])
-    return Cause(code=code, subject=str(refer(policies[0])), summary=summary, evidence=evidence, fix=mend, affects=(affected,))
+    return Cause(code=code, subject=str(refer(policies[0])), summary=summary, evidence=evidence, fix=fix, affects=(affected,))
 
 
 async def _find_blocking(reader: Reader, call: _Call, direction: Direction) -> list[Object]:
     own, other = (call.destination, call.source) if direction == "ingress" else (call.source, call.destination)
-    policies, place = await list_isolating(reader, own, direction), other["metadata"]["namespace"]
+    policies, namespace = await list_isolating(reader, own, direction), other["metadata"]["namespace"]
     if not policies:
         return []
-    place_labels = get_labels(await reader.get("namespaces", "", place) or {}) | {_NAME_LABEL: place}
+    namespace_labels = get_labels(await reader.get("namespaces", "", namespace) or {}) | {_NAME_LABEL: namespace}
 
     def is_other(peer: Map) -> bool:
         if "ipBlock" in peer:
             return _holds(peer["ipBlock"], text(part(other, "status"), "podIP"))
-        same = place == own["metadata"]["namespace"]
-        there = selects(peer["namespaceSelector"], place_labels) if "namespaceSelector" in peer else same
+        same = namespace == own["metadata"]["namespace"]
+        there = selects(peer["namespaceSelector"], namespace_labels) if "namespaceSelector" in peer else same
         return there and selects(peer.get("podSelector") or {}, get_labels(other))
 
     for rule in (rule for each in policies for rule in parts(each["spec"], direction)):

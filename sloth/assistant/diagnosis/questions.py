@@ -215,8 +215,10 @@ async def start_at_drain(reader: Reader, node: Target) -> Start:
         reader.notes.append(f"A drain loses the emptyDir of {', '.join(scratch[:5])}; kubectl refuses that unless it is told to.")
     holding = []
     for pod in (*verdict.evict, *(pod for pod, _ in verdict.refused)):
-        place = pod["metadata"]["namespace"]
-        own = [x for x in budgets if x["metadata"]["namespace"] == place and selects(x["spec"].get("selector"), get_labels(pod))]
+        namespace = pod["metadata"]["namespace"]
+        own = [
+            x for x in budgets if x["metadata"]["namespace"] == namespace and selects(x["spec"].get("selector"), get_labels(pod))
+        ]
         holding += [each for each in own if not allowed(each)]
         if len(own) > 1:
             names = ", ".join(each["metadata"]["name"] for each in own)

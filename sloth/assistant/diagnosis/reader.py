@@ -267,14 +267,14 @@ class Reader:
 
     async def read_tail(self, pod: Map, container: str, count: int, *, previous: bool = False) -> builtins.list[DatedLine]:
         """Read the last `count` lines, or fewer if they are long."""
-        name, place = pod["metadata"]["name"], pod["metadata"]["namespace"]
+        name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
         node = part(pod, "spec").get("nodeName", "")
 
         async def read(tail: int) -> builtins.list[DatedLine]:
             if self.surveyed and node in self.silent_kubelets - self._heard_kubelets:  # each try would wait as long
                 return []
             lines = self.client.with_timeout(2 * _LOG_SECONDS).logs(
-                name, place, container=container, previous=previous, timestamps=True, tail=tail, limit=_LOG_BYTES
+                name, namespace, container=container, previous=previous, timestamps=True, tail=tail, limit=_LOG_BYTES
             )
             try:
                 async with asyncio.timeout(_LOG_SECONDS):
@@ -286,16 +286,16 @@ class Reader:
                     self._note_unread_log(pod, error)
             else:
                 self._heard_kubelets.add(node)
-                self.logs_read.add((place, name, container))
+                self.logs_read.add((namespace, name, container))
                 is_cut = len("\n".join(texts).encode()) > 0.95 * _LOG_BYTES  # then the newest lines are missing
                 if is_cut and tail == count and len(texts) > _CLUSTER_LINES:
                     return await read(len(texts) // 3)
                 if is_cut:
-                    self.gaps.append(f"the end of the log of {place}/{name}, whose lines are very long")
-                return await self._date_lines(texts, f"{place}/{name}", previous=previous)
+                    self.gaps.append(f"the end of the log of {namespace}/{name}, whose lines are very long")
+                return await self._date_lines(texts, f"{namespace}/{name}", previous=previous)
             return []
 
-        return await self.once(("log", place, name, container, previous, count), lambda: read(count))
+        return await self.once(("log", namespace, name, container, previous, count), lambda: read(count))
 
     async def _date_lines(self, texts: builtins.list[str], label: str, *, previous: bool) -> builtins.list[DatedLine]:
         log = await asyncio.to_thread(parse_log, texts, self.now)

@@ -67,15 +67,15 @@ async def explain_missing(case: Case, kind: str, name: str, evidence: Sequence[E
     if near := find_nearest(name, set(existing) - used):
         guess = f"Let {case.label} use the {kind} {near}, which has a similar name"
         guess += ", unless another workload keeps its data there" if kind == "PersistentVolumeClaim" else ""
-        places = await case.reader.find_namespaces(resource, name)
-        evidence = (*evidence, *quote("status", *(f"the namespace {each} has one of this name" for each in places[:3])))
+        namespaces = await case.reader.find_namespaces(resource, name)
+        evidence = (*evidence, *quote("status", *(f"the namespace {each} has one of this name" for each in namespaces[:3])))
         return case.conclude(code, summary, evidence, guess=guess, advice=f"Create the {kind} {name}, or correct the name.")
     if kind == "ServiceAccount":
         account = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": case.namespace}}
-        mend = Mend(title=f"Create the {kind} {case.namespace}/{name}", changes=(ApplyManifests(text=json.dumps(account)),))
-        return case.conclude(code, summary, evidence, fix=mend)
-    if places := await case.reader.find_namespaces(resource, name):
-        summary += f" in {case.namespace}; there is one in {', '.join(places[:_MOST_LISTED])}"
+        fix = Mend(title=f"Create the {kind} {case.namespace}/{name}", changes=(ApplyManifests(text=json.dumps(account)),))
+        return case.conclude(code, summary, evidence, fix=fix)
+    if namespaces := await case.reader.find_namespaces(resource, name):
+        summary += f" in {case.namespace}; there is one in {', '.join(namespaces[:_MOST_LISTED])}"
         return case.conclude(
             code, summary, evidence, advice=f"A pod can use only those of its own namespace: create {name} there."
         )

@@ -78,9 +78,9 @@ def _explain_outdated(case: Case, cause: Cause, age: float) -> Cause:
     on_delete = part(case.owner["spec"], "updateStrategy").get("type") == "OnDelete"
     if case.owner["kind"] == "StatefulSet" and age > SETTLING and cause.subject.startswith("StatefulSet") and not cause.leads:
         name = case.pod["metadata"]["name"]
-        mend = Mend(title=f"Delete the pod {case.namespace}/{name}, so that it is recreated", changes=(*case.list_stuck_pod(),))
+        fix = Mend(title=f"Delete the pod {case.namespace}/{name}, so that it is recreated", changes=(*case.list_stuck_pod(),))
         summary = f"its template has changed, but it does not replace the sick pod {name} by itself"
-        return case.conclude("stale-pod", summary, (*quote("effect", cause.summary), *cause.evidence), fix=mend)
+        return case.conclude("stale-pod", summary, (*quote("effect", cause.summary), *cause.evidence), fix=fix)
     if on_delete or not cause.subject.startswith(case.owner["kind"]):
         return cause
     return replace(cause, summary=f"a pod of an older revision is being replaced: {cause.summary}", weight="passing")

@@ -23,11 +23,11 @@ _USUAL_REQUESTS = {"cpu": "100m", "memory": "128Mi"}
 
 async def examine_autoscaler(reader: Reader, item: Object) -> list[Cause]:
     """Diagnose a HorizontalPodAutoscaler from its conditions. See kubernetes, pkg/controller/podautoscaler/horizontal.go."""
-    found, scaled, place = conditions(item), item["spec"]["scaleTargetRef"], item["metadata"]["namespace"]
+    found, scaled, namespace = conditions(item), item["spec"]["scaleTargetRef"], item["metadata"]["namespace"]
     scalable, active = found.get("AbleToScale", {}), found.get("ScalingActive", {})
     kind = refer({"apiVersion": "apps/v1", **scaled, "metadata": scaled}).kind
     if scalable.get("reason") == "FailedGetScale":
-        names = await reader.list_names(kind, place) or []
+        names = await reader.list_names(kind, namespace) or []
         near = "" if scaled["name"] in names else find_nearest(scaled["name"], names)
         guess = f"Let {refer(item)} scale {near}" if near else ""
         summary = f"it cannot find the {scaled['kind']} {scaled['name']} that it should scale"
@@ -37,15 +37,15 @@ async def examine_autoscaler(reader: Reader, item: Object) -> list[Cause]:
         advice = "Raise maxReplicas." if item["spec"]["maxReplicas"] > 1 else "Raise it only if the program may run twice."
         return [conclude(item, "autoscaler-at-maximum", summary, advice=advice, weight="choice")]
     if active.get("status") != "False" or active.get("reason") == "ScalingDisabled":
-        return await _check_settings(reader, item, Target(kind, place, scaled["name"])) if reader.is_thorough else []
-    evidence, workload = quote("status", text(active, "message")), await reader.get(kind, place, scaled["name"])
+        return await _check_settings(reader, item, Target(kind, namespace, scaled["name"])) if reader.is_thorough else []
+    evidence, workload = quote("status", text(active, "message")), await reader.get(kind, namespace, scaled["name"])
     causes = _check_requests(item, Case(reader, workload, get_template(workload))) if workload else []
     apis = await reader.list_names(_METRICS.kind)
     if "Resource" in text(active, "reason") and apis is not None and _METRICS.name not in apis:
         install = RunOperation(verb="addons-install", values={"name": "metrics-server"})
-        mend = Mend(title="Install the addon metrics-server", changes=(install,)) if reader.scope.reaches_nodes else None
+        fix = Mend(title="Install the addon metrics-server", changes=(install,)) if reader.scope.reaches_nodes else None
         summary = "it gets no metrics, because the cluster has no metrics-server"
-        causes.append(conclude(item, "no-metrics-server", summary, evidence, fix=mend))
+        causes.append(conclude(item, "no-metrics-server", summary, evidence, fix=fix))
     weight = "fault" if reader.measure_age(active.get("lastTransitionTime")) > _FIRST_METRICS else "passing"
     leads = (_METRICS, *([refer(workload)] if workload else []))
     return causes or [conclude(item, "no-metrics", "it gets no metrics", evidence, leads=leads, weight=weight)]
@@ -101,9 +101,9 @@ async def examine_budget(reader: Reader, budget: Object) -> list[Cause]:
             return []
         advice = "An operator seems to keep it, and lifts it when its data is safe elsewhere. Its log says what it waits for."
         return [replace(conclude(budget, "budget-blocks", summary, evidence, weight="fault"), advice=advice)]
-    mend = mend_object(budget, f"Let {refer(budget)} allow one pod to go", {"spec": {"minAvailable": None, "maxUnavailable": 1}})
-    cause = conclude(budget, "budget-blocks", summary, evidence, fix=mend, weight="fault" if held else "choice")
+    fix = mend_object(budget, f"Let {refer(budget)} allow one pod to go", {"spec": {"minAvailable": None, "maxUnavailable": 1}})
+    cause = conclude(budget, "budget-blocks", summary, evidence, fix=fix, weight="fault" if held else "choice")
     if expected == 1:
         advice = "With one replica, that interrupts its service."
-        return [replace(cause, fix=None, guess=mend.title, advice=advice)]
+        return [replace(cause, fix=None, guess=fix.title, advice=advice)]
     return [cause]

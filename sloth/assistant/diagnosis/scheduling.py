@@ -151,10 +151,10 @@ def _guess_unit(case: Case, resource: str, largest: Decimal) -> str:
 
 def explain_cordon(reader: Reader, node: Object) -> Cause:
     name = node["metadata"]["name"]
-    mend = mend_object(node, f"Uncordon {name}", build_cordon_patch(node, on=False))
+    fix = mend_object(node, f"Uncordon {name}", build_cordon_patch(node, on=False))
     if reader.scope.reaches_nodes:
-        mend = Mend(title=mend.title, changes=(RunOperation(verb="nodes-uncordon", values={"nodes": [name]}),))
-    return conclude(node, "node-cordoned", "it is cordoned, so it takes no new pods", fix=mend, weight="choice")
+        fix = Mend(title=fix.title, changes=(RunOperation(verb="nodes-uncordon", values={"nodes": [name]}),))
+    return conclude(node, "node-cordoned", "it is cordoned, so it takes no new pods", fix=fix, weight="choice")
 
 
 def explain_selector(case: Case, nodes: Sequence[Object], evidence: Sequence[Evidence]) -> Cause:

@@ -27,7 +27,7 @@ from sloth.kube.workloads.view import Map, part, parts, text
 
 
 async def examine_service(reader: Reader, service: Object) -> list[Cause]:
-    spec, place = service["spec"], service["metadata"]["namespace"]
+    spec, namespace = service["spec"], service["metadata"]["namespace"]
     causes = await _check_address(reader, service) if read_state(service).code == "no-address" else []
     if spec.get("type") == "ExternalName":
         return await check_alias(reader, service) if reader.is_thorough else []
@@ -35,7 +35,7 @@ async def examine_service(reader: Reader, service: Object) -> list[Cause]:
         return causes + await _check_endpoints(reader, service)
     pods = await list_served(reader, service)
     if not pods:
-        readable = await reader.try_list("pods", place) is not None
+        readable = await reader.try_list("pods", namespace) is not None
         return causes + (await _check_selector(reader, service) if readable else [])
     ready = [each for each in pods if judge(each)[0] == "good"]
     if len(ready) < len(pods) or not reader.surveyed:
@@ -71,11 +71,11 @@ async def _check_endpoints(reader: Reader, service: Object) -> list[Cause]:
 
 
 async def _check_selector(reader: Reader, service: Object) -> list[Cause]:
-    selector, place = service["spec"]["selector"], service["metadata"]["namespace"]
-    owners = await gather_lists(reader.list(kind, place) for kind in WORKLOADS)
+    selector, namespace = service["spec"]["selector"], service["metadata"]["namespace"]
+    owners = await gather_lists(reader.list(kind, namespace) for kind in WORKLOADS)
     if meant := [refer(each) for each in owners if selector.items() <= get_labels(get_template(each)).items()]:
         return [conclude(service, "endpoints", "it has no pods", leads=tuple(meant), weight="passing")]
-    owners += [each for each in await reader.list("pods", place) if not each["metadata"].get("ownerReferences")]
+    owners += [each for each in await reader.list("pods", namespace) if not each["metadata"].get("ownerReferences")]
 
     def rate(owner: Object) -> int:
         labels = get_labels(get_template(owner))
@@ -89,18 +89,18 @@ async def _check_selector(reader: Reader, service: Object) -> list[Cause]:
     summary = f"its selector {_show(selector)} matches no pod"
     if not ranked or not rate(ranked[0]) or (len(ranked) > 1 and rate(ranked[0]) == rate(ranked[1])):
         # Charts create Services for pods that a cluster may not have.
-        weight = "choice" if place == "kube-system" or service["spec"].get("clusterIP") == "None" else "fault"
+        weight = "choice" if namespace == "kube-system" or service["spec"].get("clusterIP") == "None" else "fault"
         return [conclude(service, "selector-mismatch", summary, advice="Correct the selector, or start its pods.", weight=weight)]
     labels = get_labels(get_template(ranked[0]))
     right = dict(part(part(ranked[0]["spec"], "selector"), "matchLabels")) or labels
     patch = {"spec": {"selector": dict.fromkeys(selector) | right}}
-    mend = mend_object(service, f"Let {refer(service)} select {_show(right)}", patch)
+    fix = mend_object(service, f"Let {refer(service)} select {_show(right)}", patch)
     cause = conclude(service, "selector-mismatch", summary, quote("spec", f"{refer(ranked[0])} has {_show(labels)}"))
     # Only its namesake is surely meant, and only if no label singles out another version of it.
     is_meant = (
         ranked[0]["metadata"]["name"] == service["metadata"]["name"] and len(selector) == 1 and not any(map(rate, ranked[1:]))
     )
-    return [replace(cause, fix=mend) if is_meant else replace(cause, guess=mend.title)]
+    return [replace(cause, fix=fix) if is_meant else replace(cause, guess=fix.title)]
 
 
 def _show(labels: Map) -> str:
@@ -146,7 +146,7 @@ async def _check_target_port(reader: Reader, service: Object, port: Map, pods: S
     written = port.get("targetPort", port["port"])
     summary = f"it sends port {port['port']} to {written}, but its pods serve {', '.join(map(str, free)) or 'no such port'}"
     ports = [{**each, "targetPort": free[0]} if each == port and free else each for each in deepcopy(service["spec"]["ports"])]
-    mend = (
+    fix = (
         mend_object(service, f"Let {refer(service)} send to port {free[0]}", {"spec": {"ports": ports}})
         if len(free) == 1
         else None
@@ -155,12 +155,12 @@ async def _check_target_port(reader: Reader, service: Object, port: Map, pods: S
         "spec", f"ports of pod {pod['metadata']['name']}: {', '.join(map(str, known)) or 'none'}"
     )
     if is_declared and not listening.probed:
-        return [suspect(service, "target-port", summary, "a program need not log each of its ports", evidence, fix=mend)]
+        return [suspect(service, "target-port", summary, "a program need not log each of its ports", evidence, fix=fix)]
     cause = conclude(
-        service, "target-port", summary, evidence, fix=mend, doubt=UNDECLARED if target and not listening.probed else ""
+        service, "target-port", summary, evidence, fix=fix, doubt=UNDECLARED if target and not listening.probed else ""
     )
-    if mend and listening.ports and (is_declared or (known and free[0] not in known)):  # it may be a port for metrics
-        cause = replace(cause, fix=None, guess=mend.title)
+    if fix and listening.ports and (is_declared or (known and free[0] not in known)):  # it may be a port for metrics
+        cause = replace(cause, fix=None, guess=fix.title)
     # A further Service of a pod, such as one for metrics, often names a port that is not declared.
     return [
         replace(cause, weight="choice") if target and reader.surveyed and await _is_served(reader, service, pod, free) else cause

@@ -134,8 +134,8 @@ def _explain_class(claim: Object, name: str | None, classes: list[Object]) -> Ca
     evidence = quote("status", f"storage classes: {', '.join(by_name) or 'none'}")
     if name is None:
         title = f"Give the PVC {claim['metadata']['name']} the class {meant}"
-        mend = mend_object(claim, title, {"spec": {"storageClassName": meant}}) if meant else None
-        return conclude(claim, "no-storage-class", "it names no storage class, and none is the default", evidence, fix=mend)
+        fix = mend_object(claim, title, {"spec": {"storageClassName": meant}}) if meant else None
+        return conclude(claim, "no-storage-class", "it names no storage class, and none is the default", evidence, fix=fix)
     summary = f"its storage class {name} is not found"
     guess = f"Recreate the PVC with the class {meant}" if meant else ""
     advice = "Create the class, or recreate the PVC: its class is immutable."

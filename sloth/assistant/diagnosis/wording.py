@@ -198,10 +198,10 @@ def _date(text: str, age: float | None) -> str:
 
 
 def _write_repeated(row: Row, subject: str) -> str:
-    place = "" if row["subject"] == subject else f" in {row['subject'].removeprefix(f'{subject}, ')}"
+    where = "" if row["subject"] == subject else f" in {row['subject'].removeprefix(f'{subject}, ')}"
     last = "" if row["age"] is None else f", last {span(row['age'])} ago"
     standing = "" if row["standing"] == "current" else f" ({row['standing']})"
-    return f"{row['count']}x{place}{last}{standing}: {row['text']}"
+    return f"{row['count']}x{where}{last}{standing}: {row['text']}"
 
 
 def _write_cause(row: Row) -> str:

@@ -88,13 +88,13 @@ async def examine_workload(reader: Reader, item: Object) -> list[Cause]:
         advice = "A start would spoil the copy of its volumes. `sloth health` says when it is overdue, and how to start it."
         return [*causes, conclude(item, "scaled-to-zero", "a backup has stopped it", advice=advice, weight="choice")]
     elif not wanted:
-        mend = mend_object(item, f"Scale {label} to 1", {"spec": {"replicas": 1}})
-        return [*causes, conclude(item, "scaled-to-zero", "it is scaled to 0 replicas", fix=mend, weight="choice")]
+        fix = mend_object(item, f"Scale {label} to 1", {"spec": {"replicas": 1}})
+        return [*causes, conclude(item, "scaled-to-zero", "it is scaled to 0 replicas", fix=fix, weight="choice")]
     if spec.get("paused") and updated < wanted:
-        mend = mend_object(item, f"Resume the rollout of {label}", {"spec": {"paused": False}})
+        fix = mend_object(item, f"Resume the rollout of {label}", {"spec": {"paused": False}})
         return [
             *causes,
-            conclude(item, "rollout-paused", f"its rollout is paused, with {updated} of {wanted} pods updated", fix=mend),
+            conclude(item, "rollout-paused", f"its rollout is paused, with {updated} of {wanted} pods updated", fix=fix),
         ]
     strategy = part(spec, "updateStrategy")
     if updated < wanted and (strategy.get("type") == "OnDelete" or part(strategy, "rollingUpdate").get("partition")):
@@ -230,5 +230,5 @@ def _find_sidecar(case: Case, pods: list[Object]) -> Cause | None:
 
 
 def _explain_suspension(item: Object) -> Cause:
-    mend = mend_object(item, f"Resume {refer(item)}", {"spec": {"suspend": False}})
-    return conclude(item, "suspended", "it is suspended", fix=mend, weight="choice")
+    fix = mend_object(item, f"Resume {refer(item)}", {"spec": {"suspend": False}})
+    return conclude(item, "suspended", "it is suspended", fix=fix, weight="choice")

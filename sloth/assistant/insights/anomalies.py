@@ -78,9 +78,9 @@ async def _add_finding(report: Report, evidence: Evidence, found: _Found, change
     # Only the latest revision can be taken back.
     later = {Key(**vars(x.about)) for x in changes if x.about and x.source == "rollout" and x.at.timestamp() > anomaly.start}
     suspect = next((each for each in rollouts if each in here and each not in later), None)
-    mend, price = (roll("undo", "Roll back", suspect) if suspect else None), ""
+    fix, price = (roll("undo", "Roll back", suspect) if suspect else None), ""
     if not suspect and kind in ("cpu", "memory", "pressure", "pods"):
-        mend, price = grow_pool(await evidence.read_record(), node)
+        fix, price = grow_pool(await evidence.read_record(), node)
     lasted = age(max(_SAMPLE, int(anomaly.end - anomaly.start)))
     needs_plan = goes_on and anomaly.end - anomaly.start >= _LASTING
     why_not = "it has just begun, so there is no plan yet" if goes_on else "it is over, so no plan is needed"
@@ -91,7 +91,7 @@ async def _add_finding(report: Report, evidence: Evidence, found: _Found, change
         f"anomaly-{kind}",
         f"{node} {detail}".rstrip(),
         f"{node}: {f'{title} {detail}'.rstrip()} {'is' if goes_on else 'was'} unusually high {when}: {amounts}",
-        mend if needs_plan else None,
+        fix if needs_plan else None,
         evidence=[
             *(lines or ["no change is known in the hour before"]),
             *([] if needs_plan else [why_not]),

@@ -70,7 +70,7 @@ def _choose_nodes(snapshot: Snapshot, nodes: Sequence[str], zone: str) -> list[s
     for name in (*nodes, *([zone] if zone else [])):
         is_node = name in snapshot.nodes and name in nodes
         if not (meant := [name] if is_node else [each.name for each in snapshot.nodes.values() if name in each.places]):
-            zones = sorted({place for each in snapshot.nodes.values() for place in each.places})
+            zones = sorted({location for each in snapshot.nodes.values() for location in each.places})
             detail = f"nodes: {name_some(list(snapshot.nodes), 'nodes')}\nzones and regions: {', '.join(zones) or 'none'}"
             raise UsageError(
                 "analytics/unknown-node", f"node or zone {name[:80]} not found", detail=detail, hint="sloth kube get nodes"
@@ -83,18 +83,18 @@ def _add_findings(report: Report, failure: Failure, snapshot: Snapshot, recorded
     lost = name_some(failure.nodes, "nodes")
     if not failure.quorum:
         member = next(name for name, each in snapshot.nodes.items() if each.is_control_plane)
-        mend, price = grow_pool(recorded, member, 2) if failure.members == 1 and len(failure.nodes) == 1 else (None, "")
+        fix, price = grow_pool(recorded, member, 2) if failure.members == 1 and len(failure.nodes) == 1 else (None, "")
         summary = f"without {lost}, etcd has no quorum: {failure.members_left} of {failure.members} members are left"
         report.add(
-            "failure-quorum", lost, summary, mend, price=price, urgent=True, command="sloth backup list" if recorded else ""
+            "failure-quorum", lost, summary, fix, price=price, urgent=True, command="sloth backup list" if recorded else ""
         )
     if homeless := [each for each in failure.stranded if each.needs_room]:
         like, count = _find_needed_nodes(snapshot, failure)
-        mend, price = grow_pool(recorded, like, count) if count else (None, "")
+        fix, price = grow_pool(recorded, like, count) if count else (None, "")
         lines = _shorten([f"{each.pod}: {each.why}" for each in homeless])
         lines.append(f"{pluralize(count, 'more node')} like {like} would take them" if count else "more nodes would not help")
         summary = f"without {lost}, no node takes {pluralize(len(homeless), 'pod')}"
-        report.add("failure-room", lost, summary, mend, price=price, evidence=lines, urgent=True)
+        report.add("failure-room", lost, summary, fix, price=price, evidence=lines, urgent=True)
     if gone := [f"{each.pod}: {each.why}" for each in failure.stranded if not each.needs_room]:
         summary = f"without {lost}, {pluralize(len(gone), 'pod')} cannot start elsewhere"
         report.add(
@@ -135,17 +135,17 @@ def _find_needed_nodes(snapshot: Snapshot, failure: Failure) -> tuple[str, int]:
 
 def _add_outage(report: Report, failure: Failure, outage: Outage, snapshot: Snapshot, deployments: Mapping[Key, Object]) -> None:
     key = Key(outage.kind, outage.namespace, outage.name)
-    pods, item, mend = snapshot.by_workload[key], deployments.get(key), None
+    pods, item, fix = snapshot.by_workload[key], deployments.get(key), None
     if key.kind not in WORKLOADS.values():
         return
     # A claim may be for one writer, and so may be what is recreated instead of rolled.
     shares = not any("persistentVolumeClaim" in each for each in parts(pods[0].spec, "volumes"))
     if item and can_edit(key, item) and outage.returns and shares and part(item["spec"], "strategy").get("type") != "Recreate":
-        mend = _spread(key, item, snapshot, failure.nodes)
+        fix = _spread(key, item, snapshot, failure.nodes)
     until = _describe_return(pods[0]) if outage.returns else "and stays down"
     summary = f"without {name_some(failure.nodes, 'nodes')}, {name_subject(key)} is down {until}"
-    command = "" if mend else f"sloth kube describe {key.kind}/{key.name} -n {key.namespace}"
-    report.add("failure-outage", f"{key.kind}/{name_subject(key)}", summary, mend, command=command)
+    command = "" if fix else f"sloth kube describe {key.kind}/{key.name} -n {key.namespace}"
+    report.add("failure-outage", f"{key.kind}/{name_subject(key)}", summary, fix, command=command)
 
 
 def _describe_return(pod: Pod) -> str:
@@ -202,8 +202,8 @@ async def report_fit(evidence: Evidence, what: Target | Mapping[str, str]) -> Re
     elif not fit.count:
         recorded = await evidence.read_record()
         for like in _list_helpful_nodes(snapshot, pod):
-            mend, price = grow_pool(recorded, like)
-            report.add("no-room", title, f"another node like {like} would take one", mend, price=price)
+            fix, price = grow_pool(recorded, like)
+            report.add("no-room", title, f"another node like {like} would take one", fix, price=price)
             break
     return report
 

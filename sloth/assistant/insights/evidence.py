@@ -53,10 +53,10 @@ class Recorded:
 
     def find_price(self, node: str) -> Money | None:
         """Return the price of a node. A price in the spec takes precedence over the cloud's price."""
-        pool, place = self.find_pool(node), self.find_placement(node)
+        pool, placement = self.find_pool(node), self.find_placement(node)
         if pool and pool.price:
             return parse_money(pool.price)
-        return Money(round(place["price"] * 100), place.get("currency", "")) if "price" in place else None
+        return Money(round(placement["price"] * 100), placement.get("currency", "")) if "price" in placement else None
 
 
 class Evidence:

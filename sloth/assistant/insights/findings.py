@@ -124,7 +124,7 @@ async def add_plans(scope: Scope, report: Report, wanted: str = "") -> Report:
         except (SlothError, ManyErrors) as error:
             return replace(finding, no_plan=error.summary if isinstance(error, SlothError) else error.message)
 
-    slow = [name for name, mend in report.mends.items() if any(map(_needs_rehearsal, mend.changes))]
+    slow = [name for name, fix in report.mends.items() if any(map(_needs_rehearsal, fix.changes))]
     chosen = [name for name in report.mends if name not in slow[1:]][:_MOST_PLANNED]
     report.findings = list(await asyncio.gather(*map(add_plan, report.findings)))
     return report

@@ -123,12 +123,12 @@ def _describe_use(outlook: Outlook, meaning: str, *, is_disk: bool) -> str:
 
 
 def _add_claim(report: Report, outlook: Outlook, claim: Object, classes: Sequence[Object]) -> None:
-    mend, remark = expand_claim(claim, classes)
+    fix, remark = expand_claim(claim, classes)
     report.add(
         "forecast-claim",
         outlook.claim,
         f"{name_series(outlook)} {format_when(outlook.forecast)}",
-        mend,
+        fix,
         evidence=[_describe_use(outlook, "writes fail", is_disk=True), remark],
         urgent=outlook.urgent,
         command=f"sloth kube describe pvc {claim['metadata']['name']} --namespace {claim['metadata']['namespace']}",
@@ -144,30 +144,30 @@ def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorde
     if outlook.mount and outlook.chart.limit >= history.series[f"{what}:{outlook.mount}"].total:
         meaning = "writes fail"
     lines = [_describe_use(outlook, meaning, is_disk=what == "disk")]
-    mend, price = grow_pool(recorded, node) if what != "etcd" else (None, "")
+    fix, price = grow_pool(recorded, node) if what != "etcd" else (None, "")
     command = f"sloth kube get pods --all-namespaces --field-selector spec.nodeName={node}"
     if what == "etcd":
         command = "sloth kube get --raw /metrics | grep ^apiserver_storage_objects"
-        mend = _raise_quota(outlook.chart.limit) if recorded else None
+        fix = _raise_quota(outlook.chart.limit) if recorded else None
     elif what == "memory" and (leak := _find_leak(outlook, past, snapshot)):
         lines.append(f"{name_subject(leak[0])} grows by {format_amount(leak[1], unit)} a day there")
-        mend, price = roll("restart", "Free the memory by restarting", leak[0]), ""
+        fix, price = roll("restart", "Free the memory by restarting", leak[0]), ""
     elif outlook.mount:
         command = (
             f"sloth ssh {node} -- du {'--inodes ' if what == 'inodes' else ''}-xhd2 {outlook.mount}" if recorded else command
         )
         if outlook.mount not in ("/", history.nodefs, history.imagefs):
-            mend, price = None, ""  # somebody's data: no other machine helps
+            fix, price = None, ""  # somebody's data: no other machine helps
         elif forecast.hours is not None:
-            mend, price = None, ""
+            fix, price = None, ""
             lines.append("find what writes so much: it would fill another machine, too")
-        elif mend:
+        elif fix:
             lines.append("another node frees nothing on this disk, but takes the pods that are evicted from it")
     report.add(
         f"forecast-{what}",
         "etcd" if what == "etcd" else f"{node} {outlook.mount}".rstrip(),
         f"{name_series(outlook)} {format_when(forecast)}",
-        mend,
+        fix,
         evidence=lines,
         urgent=outlook.urgent,
         price=price,

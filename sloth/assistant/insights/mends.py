@@ -28,8 +28,8 @@ def grow_pool(recorded: Recorded | None, node: str, count: int = 1) -> tuple[Men
         return None, ""
     price, field = recorded.find_price(node), "autoscale.max" if pool.autoscale else "count"
     title = f"{'Allow' if pool.autoscale else 'Add'} {pluralize(count, 'more node')} in pool {pool.name}"
-    mend = Mend(title=title, changes=(EditSpec(values={f"pools.{pool.name}.{field}": present + count}),))
-    return mend, price.as_change(count) if price else ""
+    fix = Mend(title=title, changes=(EditSpec(values={f"pools.{pool.name}.{field}": present + count}),))
+    return fix, price.as_change(count) if price else ""
 
 
 def can_edit(key: Key, item: Object) -> bool:

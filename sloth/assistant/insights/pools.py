@@ -68,34 +68,34 @@ def _explain(used: Amounts) -> list[str]:
 
 
 def _add_surplus(report: Report, going: Sequence[Node], left: int, pool: PoolSpec | None, used: Amounts) -> None:
-    title, prices, mend = going[0].pool, [each.price for each in going], None
+    title, prices, fix = going[0].pool, [each.price for each in going], None
     if pool and not pool.hosts:
         change = EditSpec(values={f"pools.{pool.name}.count": left})
-        mend = Mend(title=f"Remove {', '.join(each.name for each in going)} from pool {title}", changes=(change,))
+        fix = Mend(title=f"Remove {', '.join(each.name for each in going)} from pool {title}", changes=(change,))
     sums = add_money(each for each in prices if each) if all(prices) else {}
     price = ", ".join(Money(round(100 * amount), currency).as_change(-1) for currency, amount in sums.items())
     summary = f"pool {title} has {left + len(going)} nodes, and {left} are enough"
-    report.add("fewer-machines", title, summary, mend, evidence=_explain(used), price=price)
+    report.add("fewer-machines", title, summary, fix, evidence=_explain(used), price=price)
 
 
 def _add_cheaper(report: Report, snapshot: Snapshot, recorded: Recorded, pool: PoolSpec, used: Amounts) -> None:
     from sloth.runtime.price_list import price_list  # the phases are slow to import
 
     nodes = [name for name in sorted(snapshot.nodes) if snapshot.nodes[name].pool == pool.name]
-    cloud, places = registry.provider(pool.provider), {name: recorded.find_placement(name) for name in nodes}
-    if not isinstance(cloud, Cloud) or pool.price or pool.options.get("spot") or not all(places.values()):
+    cloud, placements = registry.provider(pool.provider), {name: recorded.find_placement(name) for name in nodes}
+    if not isinstance(cloud, Cloud) or pool.price or pool.options.get("spot") or not all(placements.values()):
         return
     try:
         listed = price_list(cloud)
     except SlothError as error:
         report.notes.append(f"Other machine types for pool {pool.name} were not compared: {error.summary}.")
         return
-    sizes, locations = (listed.sizes or {}) if listed else {}, {each["location"] for each in places.values()}
+    sizes, locations = (listed.sizes or {}) if listed else {}, {each["location"] for each in placements.values()}
     prices = {name: price for name in nodes if (price := recorded.find_price(name))}
-    if not listed or len(prices) < len(nodes) or any(each["size"] not in sizes for each in places.values()):
+    if not listed or len(prices) < len(nodes) or any(each["size"] not in sizes for each in placements.values()):
         return
-    present = {name: _offer(sizes[each["size"]], prices[name]) for name, each in places.items()}
-    architecture = sizes[places[nodes[0]]["size"]].architecture
+    present = {name: _offer(sizes[each["size"]], prices[name]) for name, each in placements.items()}
+    architecture = sizes[placements[nodes[0]]["size"]].architecture
     usable = (each for each in sizes.values() if each.architecture == architecture and locations <= set(each.prices))
     offers = [_offer(x, Money(round(100 * max(x.prices[each] for each in locations)), listed.currency)) for x in usable]
     if not (offer := find_cheaper(snapshot, present, used, offers)):
@@ -104,12 +104,12 @@ def _add_cheaper(report: Report, snapshot: Snapshot, recorded: Recorded, pool: P
     saving = Money(sum(present[name].price.cents - offer.price.cents for name in old), listed.currency)
     # Machines keep their type, so it takes one plan for the spec, then one for each node.
     edit = EditSpec(values={f"pools.{pool.name}.size": offer.name})
-    mend: Mend | None = Mend(title=f"Use {offer.name} for new nodes of pool {pool.name}", changes=(edit,))
+    fix: Mend | None = Mend(title=f"Use {offer.name} for new nodes of pool {pool.name}", changes=(edit,))
     if cloud.choices(recorded.spec, pool, "size")[:1] == (offer.name,):
-        mend = next((replace_node(name, f"by a {offer.name}") for name in old if can_replace(recorded, snapshot, name)), None)
+        fix = next((replace_node(name, f"by a {offer.name}") for name in old if can_replace(recorded, snapshot, name)), None)
     lines = [*_explain(used), f"the price falls as {', '.join(old)} are replaced; `sloth suggest` then plans one at a time"]
     summary = f"pool {pool.name} also fits on machines of type {offer.name}"
-    report.add("cheaper-machines", pool.name, summary, mend, evidence=lines, price=saving.as_change(-1))
+    report.add("cheaper-machines", pool.name, summary, fix, evidence=lines, price=saving.as_change(-1))
 
 
 def _offer(size: Size, price: Money) -> Offer:

@@ -18,16 +18,16 @@ def add_list_prices(record: Record, spec: ClusterSpec) -> tuple[Record, list[str
     pools = {each.name: each for each in spec.pools if not each.price and not each.options.get("spot")}
     failures: dict[str, str] = {}
     for lease in (each for each in record.leases if each.pool in pools):
-        places = record.placements(lease.provider)
-        place = places.get(lease.name, {})
-        if "price" in place or not {"location", "size"} <= place.keys() or lease.provider in failures:
+        by_node = record.placements(lease.provider)
+        placement = by_node.get(lease.name, {})
+        if "price" in placement or not {"location", "size"} <= placement.keys() or lease.provider in failures:
             continue
         cloud = registry.provider(lease.provider)
         if not isinstance(cloud, Cloud):
             continue
-        prices = find_prices(cloud, spec, Wanted(sizes=(place["size"],), locations=(place["location"],), images=()))
-        if found := prices.quote(place["size"], place["location"]):
-            record = record.with_placements(lease.provider, {**places, lease.name: {**place, **found}})
+        prices = find_prices(cloud, spec, Wanted(sizes=(placement["size"],), locations=(placement["location"],), images=()))
+        if found := prices.quote(placement["size"], placement["location"]):
+            record = record.with_placements(lease.provider, {**by_node, lease.name: {**placement, **found}})
         elif prices.failure:
             failures[lease.provider] = f"The prices of {lease.provider} were not read: {prices.failure}."
     return record, list(failures.values())

@@ -54,10 +54,10 @@ async def read_prometheus(reader: Reader, now: float) -> tuple[str, History, lis
         return "", History(), []
     namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
     path = f"/api/v1/namespaces/{namespace}/services/{name}:{9090 if 9090 in ports else ports[0]}/proxy/api/v1/query_range"
-    title, turns = f"Prometheus ({namespace}/{name})", asyncio.Semaphore(4)
+    title, semaphore = f"Prometheus ({namespace}/{name})", asyncio.Semaphore(4)
 
     async def query(values: Mapping[str, str]) -> Object:
-        async with turns:
+        async with semaphore:
             return await reader.client.ask(Request("GET", path, tuple(values.items())))
 
     nodes = await reader.list("nodes")

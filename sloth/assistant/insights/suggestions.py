@@ -107,8 +107,8 @@ def _suggest_requests(
     if any(each.status.get("qosClass") == "Guaranteed" for each in pods) and not all(each.limit for each in sizes):
         lines.append("with requests below their limits, its pods lose the class Guaranteed, and may be evicted earlier")
     summary = f"{name} requests {verdict} than it needed in {count_days(days)} days"
-    mend = Mend(title=f"Fit the requests of {name} to its use", changes=(change,))
-    report.add("requests", f"{key.kind}/{name}", summary, mend, evidence=lines, urgent=any(each.limit for each in sizes))
+    fix = Mend(title=f"Fit the requests of {name} to its use", changes=(change,))
+    report.add("requests", f"{key.kind}/{name}", summary, fix, evidence=lines, urgent=any(each.limit for each in sizes))
 
 
 def _patch_containers(containers: Sequence[Map], sizes: Sequence[Resize]) -> Iterator[Mapping[str, object]]:

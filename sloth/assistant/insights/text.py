@@ -83,11 +83,11 @@ def _format_finding(finding: Finding) -> Iterator[str]:
 
 
 def _explain_silence(outlooks: Sequence[Outlook]) -> Iterator[str]:
-    silent: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
+    missing: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for each in outlooks:
         if each.forecast.state == "unknown":
-            silent[each.forecast.why][each.what].append(each.node or each.claim)
-    for why, kinds in silent.items():
+            missing[each.forecast.why][each.what].append(each.node or each.claim)
+    for why, kinds in missing.items():
         nodes = sorted({name for some in kinds.values() for name in some})
         yield f"No forecast for {', '.join(sorted(kinds))} on {name_some(nodes, 'nodes')}: {why}."
 

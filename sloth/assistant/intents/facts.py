@@ -31,12 +31,12 @@ async def show_top(question: Question) -> Answer:
     client, by = question.scope.client, question.get("resource", "cpu").lower()
     target = await question.find() if question.names_object else None
     of_nodes = target.kind == "nodes" if target else question.get("what").lower().startswith("node")
-    place = question.request.namespace or question.scope.namespace or EVERYWHERE
+    namespace = question.request.namespace or question.scope.namespace or EVERYWHERE
     if target and not of_nodes:
-        place = target.namespace or target.name
+        namespace = target.namespace or target.name
     try:
         measured = await client.list(
-            f"metrics.k8s.io/v1beta1/{'Node' if of_nodes else 'Pod'}Metrics", None if of_nodes else place
+            f"metrics.k8s.io/v1beta1/{'Node' if of_nodes else 'Pod'}Metrics", None if of_nodes else namespace
         )
     except (UsageError, ApiError) as error:
         if isinstance(error, ApiError) and error.status not in (404, 503):
@@ -96,8 +96,8 @@ async def list_subjects(client: AsyncClient, verb: str, kind: Resource, subresou
     }
     rows = []
     for binding in (each for bindings in found[1::2] for each in bindings):
-        place, role = binding["metadata"].get("namespace", ""), binding["roleRef"]
-        if rules := granting.get((place if role["kind"] == "Role" else "", role["name"]), []):
+        binding_namespace, role = binding["metadata"].get("namespace", ""), binding["roleRef"]
+        if rules := granting.get((binding_namespace if role["kind"] == "Role" else "", role["name"]), []):
             names = (
                 sorted({name for each in rules for name in each["resourceNames"]})
                 if all(x.get("resourceNames") for x in rules)
@@ -105,7 +105,7 @@ async def list_subjects(client: AsyncClient, verb: str, kind: Resource, subresou
             )
             for who in binding.get("subjects") or ():
                 name = "/".join(filter(None, (who.get("namespace"), who["name"])))
-                rows.append([who["kind"], name, place or "all", f"{role['kind']} {role['name']}", ",".join(names)])
+                rows.append([who["kind"], name, binding_namespace or "all", f"{role['kind']} {role['name']}", ",".join(names)])
     table = make_table("subjects", ["KIND", "NAME", "NAMESPACE", "BY", "ONLY"], sorted(rows), "Nobody.")
     return replace(table, text=f"RBAC lets these {verb} {what}:\n{table.text}")
 

@@ -35,8 +35,10 @@ async def show_changes(question: Question) -> Answer:
     from sloth.fleet.timeline import read_changes
 
     target = await question.find() if question.names_object else None
-    place = (target.name if target.kind == "namespaces" else target.namespace) if target else question.request.namespace
-    found = await read_changes(replace(question.scope, namespace=place or question.scope.namespace))
+    target_namespace = (
+        (target.name if target.kind == "namespaces" else target.namespace) if target else question.request.namespace
+    )
+    found = await read_changes(replace(question.scope, namespace=target_namespace or question.scope.namespace))
     now, seconds = datetime.now(UTC), read_seconds(question) or float("inf")
     if target and target.kind != "namespaces":
         found = [each for each in found if each.about and f"{each.about.name}-".startswith(f"{target.name}-")]

@@ -83,9 +83,9 @@ async def _look(scope: Scope, kind: str, namespace: str, select: Select) -> Answ
     heads, rows = table.data["columns"], table.data["rows"]
     if not rows or heads[-2:] not in (["NAME", "CREATED AT"], ["NAME", "AGE"]) or not table.data["complete"]:
         return table
-    place = EVERYWHERE if heads[0] == "NAMESPACE" else namespace or scope.namespace or None
-    items = (await scope.client.page(kind, place, select=select, limit=len(rows))).items
-    states = {key_of(each) if place == EVERYWHERE else each["metadata"]["name"]: judge(each)[1] for each in items}
+    list_namespace = EVERYWHERE if heads[0] == "NAMESPACE" else namespace or scope.namespace or None
+    items = (await scope.client.page(kind, list_namespace, select=select, limit=len(rows))).items
+    states = {key_of(each) if list_namespace == EVERYWHERE else each["metadata"]["name"]: judge(each)[1] for each in items}
     if not any(states.values()):
         return table
     rows = [[*row[:-1], states.get("/".join(row[:-1]), ""), row[-1]] for row in rows]

@@ -21,8 +21,10 @@ async def review_account(scope: Scope, account: str, verb: str, kind: str, names
     await scope.client.get("serviceaccounts", name, home)  # a review would answer for a misspelled one, too
     plural, _, subresource = kind.partition("/")
     resource = await scope.client.resource(plural)
-    place = (namespace or home).strip("*") if resource.namespaced else ""
-    status = await review_right(scope.client, home, name, Right(verb, resource.group, f"{resource.plural}/{subresource}", place))
-    verdict = f"{home}/{name} {'may' if status.get('allowed') else 'may not'} {verb} {kind} in {place or 'the whole cluster'}."
+    review_namespace = (namespace or home).strip("*") if resource.namespaced else ""
+    status = await review_right(
+        scope.client, home, name, Right(verb, resource.group, f"{resource.plural}/{subresource}", review_namespace)
+    )
+    verdict = f"{home}/{name} {'may' if status.get('allowed') else 'may not'} {verb} {kind} in {review_namespace or 'the whole cluster'}."
     lines = [verdict, status.get("reason"), status.get("evaluationError")]
     return Answer(kind="access", text="\n".join(map(cell, filter(None, lines))), data={"allowed": bool(status.get("allowed"))})

@@ -62,36 +62,36 @@ class Chain:
     last: str  # the name of the last segment
 
 
-def list_archives(place: Place, cluster: str, keys: Collection[str]) -> list[str]:
+def list_archives(location: Place, cluster: str, keys: Collection[str]) -> list[str]:
     """List a cluster's WAL archives. `keys` are the fingerprints of its backup keys. Raises StateError."""
-    found = filter(None, map(_FOLDER.fullmatch, place.folders()))
+    found = filter(None, map(_FOLDER.fullmatch, location.folders()))
     return [each[0] for each in found if each["cluster"] == cluster and any(key.startswith(each["key"]) for key in keys)]
 
 
-def has_archive(place: Place, volume: str) -> bool:
+def has_archive(location: Place, volume: str) -> bool:
     """Tell whether the backup location has a WAL archive of that PersistentVolume. Raises StateError."""
     digest = hashlib.sha256(volume.encode()).hexdigest()
-    return any(digest.startswith(each["volume"]) for each in map(_FOLDER.fullmatch, place.folders()) if each)
+    return any(digest.startswith(each["volume"]) for each in map(_FOLDER.fullmatch, location.folders()) if each)
 
 
-def list_batches(place: Place, archive: str, after: str = "") -> Iterator[Batch]:
+def list_batches(location: Place, archive: str, after: str = "") -> Iterator[Batch]:
     """Yield the batches that end after the segment `after`, without checking their signatures. Raises StateError."""
-    for file, size in place.list_folder(archive, after).items():
+    for file, size in location.list_folder(archive, after).items():
         found = _BATCH.fullmatch(file)
         if found and found["last"] > after:
             names = {name: found[name] for name in ("first", "last", "sha256", "signed", "signature")}
             yield Batch(file=file, size=size, until=int(found["until"]), **names)
 
 
-def read_chain(place: Place, base: VolumeCopy, public_key: str | None, damaged: Collection[str] = ()) -> Chain:
+def read_chain(location: Place, base: VolumeCopy, public_key: str | None, damaged: Collection[str] = ()) -> Chain:
     """Find the batches that can be replayed on a base backup. Without a key, signatures are not checked. Raises StateError."""
     batches = [
         batch
-        for batch in list_batches(place, base.log, base.log_after)
+        for batch in list_batches(location, base.log, base.log_after)
         if batch.until >= base.taken - _MAX_CLOCK_SKEW and batch.file not in damaged
     ]
     if public_key is not None:
-        batches = list(_select_signed(place, base.log, batches, public_key))
+        batches = list(_select_signed(location, base.log, batches, public_key))
     chain: list[Batch] = []
     last, until = base.log_after, base.log_since
     for batch in _drop_abandoned(batches):
@@ -103,7 +103,7 @@ def read_chain(place: Place, base: VolumeCopy, public_key: str | None, damaged: 
     return Chain(tuple(chain), until, has_gap=False, last=last)
 
 
-def _select_signed(place: Place, archive: str, batches: Sequence[Batch], public_key: str) -> Iterator[Batch]:
+def _select_signed(location: Place, archive: str, batches: Sequence[Batch], public_key: str) -> Iterator[Batch]:
     """Yield the batches with a valid signature. A group of names that this computer has verified before is not verified again.
 
     A name contains the signature and all that is signed, so the same name always has the same result.
@@ -111,18 +111,20 @@ def _select_signed(place: Place, archive: str, batches: Sequence[Batch], public_
     for start, members in groupby(sorted(batches, key=lambda batch: batch.file), lambda batch: batch.last[:_GROUP_DIGITS]):
         group, name = list(members), f"{archive}/{start}"
         digest = hashlib.sha256("\n".join([public_key, *(batch.file for batch in group)]).encode()).hexdigest()
-        signed = group if place.seen.get("signed", name) == digest else [each for each in group if each.is_signed_by(public_key)]
+        signed = (
+            group if location.seen.get("signed", name) == digest else [each for each in group if each.is_signed_by(public_key)]
+        )
         if len(signed) == len(group):
-            place.seen.put("signed", name, digest)
+            location.seen.put("signed", name, digest)
         yield from signed
 
 
-def forget_pruned_batches(place: Place, bases: Collection[VolumeCopy]) -> None:
+def forget_pruned_batches(location: Place, bases: Collection[VolumeCopy]) -> None:
     """Remove the cached signature checks of the batches that no base backup in `bases` needs."""
-    for name in place.seen.list_all("signed"):
+    for name in location.seen.list_all("signed"):
         archive, _, start = name.rpartition("/")
         if not any(base.log == archive and base.log_after[:_GROUP_DIGITS] <= start for base in bases):
-            place.seen.put("signed", name, "")
+            location.seen.put("signed", name, "")
 
 
 def _drop_abandoned(batches: Sequence[Batch]) -> list[Batch]:

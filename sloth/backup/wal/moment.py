@@ -69,19 +69,19 @@ def write_moment(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def read_signed_chain(place: Place, base: StoredCopy, ring: Sequence[Keys], damaged: Collection[str] = ()) -> Chain:
+def read_signed_chain(location: Place, base: StoredCopy, ring: Sequence[Keys], damaged: Collection[str] = ()) -> Chain:
     """Find the batches that follow a base backup and are signed with its key. Raises StateError."""
     keys = next(keys for keys in ring if fingerprint(keys.certificate) == base.manifest.sealed_for)
-    return read_chain(place, base.copy, keys.signing_public, damaged)
+    return read_chain(location, base.copy, keys.signing_public, damaged)
 
 
-def plan_replay(place: Place, base: StoredCopy, ring: Sequence[Keys], target: float, damaged: Mapping[str, str]) -> Replay:
+def plan_replay(location: Place, base: StoredCopy, ring: Sequence[Keys], target: float, damaged: Mapping[str, str]) -> Replay:
     """Select the batches that lead from a base backup to the target. Raises UsageError if they end before it, and StateError.
 
     `damaged` maps the name of each corrupt file to an error message.
     """
     copy = base.copy
-    chain = read_signed_chain(place, base, ring, damaged)
+    chain = read_signed_chain(location, base, ring, damaged)
     end = f"the WAL archive of {copy.title} ends at {format_moment(chain.until)}"
     problems = [problem for file, problem in damaged.items() if file.startswith(f"{copy.log}/")]
     cause = problems[-1] if problems else "a batch is missing" if chain.has_gap else ""

@@ -18,14 +18,14 @@ RECOVERY_WINDOW = 7 * DAY  # an older backup restores only the time at which it 
 _DELETERS = 8
 
 
-def find_range_starts(place: Place, rows: Sequence[Row]) -> set[str]:
+def find_range_starts(location: Place, rows: Sequence[Row]) -> set[str]:
     """Return the files of the base backups that the WAL of no earlier base backup reaches. Raises StateError."""
     starts: set[str] = set()
     reached: dict[str, str] = {}  # the last segment of each archive's latest range
     for base in sorted((stored.copy for stored in good_copies(rows) if stored.copy.log), key=lambda base: base.log_after):
         if base.log_after > reached.get(base.log, ""):
             starts.add(base.file)
-            reached[base.log] = read_chain(place, base, None).last
+            reached[base.log] = read_chain(location, base, None).last
     return starts
 
 
@@ -58,16 +58,16 @@ def select_wal_bases(
     return {*bases.values(), *after_gaps}
 
 
-def prune_wal(place: Place, record: Record, kept: Sequence[Row], now: float) -> None:
+def prune_wal(location: Place, record: Record, kept: Sequence[Row], now: float) -> None:
     """Delete the batches that the kept backups do not need. Raises StateError."""
     if any(row.contents is None and not row.lacks_key for row in kept):  # an unreadable backup may need any archive
         return
     bases = [stored.copy for row in kept for stored in row.copies if stored.copy.log and not stored.problem]
-    for name in list_archives(place, record.cluster, [fingerprint(keys.certificate) for keys in keyring(record)]):
+    for name in list_archives(location, record.cluster, [fingerprint(keys.certificate) for keys in keyring(record)]):
         own = [base for base in bases if base.log == name]
-        unneeded = _select_unneeded(list(list_batches(place, name)), own, now - RECOVERY_WINDOW)
+        unneeded = _select_unneeded(list(list_batches(location, name)), own, now - RECOVERY_WINDOW)
         with ThreadPoolExecutor(_DELETERS) as pool:
-            list(pool.map(place.delete, [batch.file for batch in unneeded]))
+            list(pool.map(location.delete, [batch.file for batch in unneeded]))
 
 
 def _select_unneeded(batches: Sequence[Batch], bases: Sequence[VolumeCopy], limit: float) -> list[Batch]:

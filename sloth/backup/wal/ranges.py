@@ -26,7 +26,7 @@ class TimeRange:
 
 
 def find_ranges(
-    place: Place, copies: Sequence[StoredCopy], ring: Sequence[Keys], damaged: Collection[str] = ()
+    location: Place, copies: Sequence[StoredCopy], ring: Sequence[Keys], damaged: Collection[str] = ()
 ) -> list[TimeRange]:
     """Return the periods that the backups of one database cover, oldest first. Raises StateError."""
     ranges: list[TimeRange] = []
@@ -36,7 +36,7 @@ def find_ranges(
         last = ranges[-1] if ranges else None
         if last and start <= last.end and copy.log in (last.archive, ""):
             continue
-        end = read_signed_chain(place, stored, ring, damaged).until if copy.log else start
+        end = read_signed_chain(location, stored, ring, damaged).until if copy.log else start
         if last and last.archive and start <= last.end:
             ranges[-1] = replace(last, end=end, archive=copy.log)  # a restore uses the newer base backup from its start on
         else:

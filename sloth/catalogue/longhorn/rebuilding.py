@@ -34,11 +34,11 @@ def wait_for_replicas(names: Collection[str], seconds: float, client: Client, sa
     from sloth.kube.threads import sleep  # the client is slow to import
 
     shortages = _list_shortages(names, client)
-    for look in range(int(seconds / _PAUSE)):
+    for attempt in range(int(seconds / _PAUSE)):
         awaited = [shortage.text for shortage in shortages if shortage.may_rebuild]
         if not awaited:
             break
-        if not look:
+        if not attempt:
             say(Activity(f"waiting for Longhorn to rebuild: {name_some(awaited)}"))
         sleep(_PAUSE)
         shortages = _list_shortages(names, client)

@@ -77,18 +77,18 @@ class Entry:
 
         def edit(document: Edited) -> None:
             index, listed = place_of(document, self._section, self._name), document.get(self._section)
-            place = (self._section, index, self._kind)
+            entry_path = (self._section, index, self._kind)
             if index < 0:
                 entry = {"name": self._name, self._kind: wanted}
                 document.put((self._section, len(listed)) if listed else (self._section,), entry if listed else [entry])
-            elif not document.get(*place):
-                document.put(place, wanted)
+            elif not document.get(*entry_path):
+                document.put(entry_path, wanted)
             else:
                 for key, value in wanted.items():
-                    document.put((*place, key), value)
+                    document.put((*entry_path, key), value)
                 for key in changes.keys() - wanted.keys():
-                    if key in (document.get(*place) or ()):
-                        document.drop((*place, key))
+                    if key in (document.get(*entry_path) or ()):
+                        document.drop((*entry_path, key))
 
         change_file(self._target, edit, self.path)
 

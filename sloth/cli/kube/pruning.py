@@ -37,8 +37,8 @@ def find_prunable(
     seen = {each.entry.key for each in plan.changes}
     changes = []
     for kind in kinds:
-        places = namespaces if kind.namespaced else [] if namespace and not allowlist else [""]
-        for item in (item for place in places for item in client.list(kind, place or None, labels=labels)):
+        searched_namespaces = namespaces if kind.namespaced else [] if namespace and not allowlist else [""]
+        for item in (item for searched in searched_namespaces for item in client.list(kind, searched or None, labels=labels)):
             entry = entry_of(item, item)
             if entry.key not in seen and _was_applied(item, client.manager):
                 seen.add(entry.key)

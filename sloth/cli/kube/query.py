@@ -146,8 +146,8 @@ def _show(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
     texts = [aligned(rows if question.head else rows[1:]) for rows in tables if len(rows) > 1]
     if not (texts or question.missing_ok or answer.errors):
         in_one = not question.namespace and any(part.resource.namespaced for part in answer.parts)
-        place = f" in {answer.namespace} namespace." if in_one else ""
-        target.say(f"No resources found{place}")
+        in_namespace = f" in {answer.namespace} namespace." if in_one else ""
+        target.say(f"No resources found{in_namespace}")
     return Outcome("KubeGet", text="\n\n".join(texts))
 
 
@@ -222,13 +222,13 @@ def sorted_pages(pages: list[Object], path: str) -> list[Object]:
 
 def _named(client: Client, part: Part, question: Question, query: Mapping[str, str], results: Results) -> list[Object]:
     """Get objects by their names in parallel, each as a table or whole. Failures go into `results`."""
-    resource, place = part.resource, client.place(part.resource, part.place or None)
-    if place == EVERYWHERE:
+    resource, namespace = part.resource, client.place(part.resource, part.place or None)
+    if namespace == EVERYWHERE:
         raise UsageError(
             "kube/no-namespace", f"a {resource.kind} needs a namespace: add --namespace NAME", hint="--namespace NAME"
         )
     accept, words = {"Accept": TABLE if query else JSON}, tuple(query.items())
-    requests = [Request("GET", resource.path(place, name, question.subresource), words, accept) for name in part.named]
+    requests = [Request("GET", resource.path(namespace, name, question.subresource), words, accept) for name in part.named]
     answers = [
         each
         for each in zip(client.send_all(requests), requests, strict=True)

@@ -85,8 +85,8 @@ def machine_of(client: Client, part: Part, question: Question) -> Watch:
     """Create the watch for the output format: a TableWatch for tables, otherwise a Watch of objects."""
     select = Select(fields=f"metadata.name={part.named[0]}") if part.named else question.select
     kind: Callable[..., Watch] = TableWatch if question.form in TABLES else Watch
-    place = client.place(part.resource, part.place or question.namespace or None)
-    return kind(part.resource, place, select, client.transport.policy)
+    namespace = client.place(part.resource, part.place or question.namespace or None)
+    return kind(part.resource, namespace, select, client.transport.policy)
 
 
 def batches(client: Client, machine: Watch, question: Question, deadline: Deadline) -> Iterator[list[Event]]:

@@ -36,7 +36,7 @@ def _find_lists(document: Mapping[str, Any]) -> dict[_Place, list[str]]:
         ("spec",): spec,
         **{("spec", "pools", at): pool for at, pool in enumerate(spec.get("pools") or ())},
     }
-    return {(*place, "host", FIELD): list((owner.get("host") or {}).get(FIELD) or ()) for place, owner in owners.items()}
+    return {(*path, "host", FIELD): list((owner.get("host") or {}).get(FIELD) or ()) for path, owner in owners.items()}
 
 
 def _split(line: str) -> tuple[str, str]:
@@ -75,13 +75,13 @@ def remove_from_spec(loaded: Loaded, keys: Collection[str]) -> None:
 
 def _without_keys(text: str, keys: Collection[str]) -> str:
     document = Edited(text)
-    for place, lines in _find_lists(document.get() or {}).items():
+    for path, lines in _find_lists(document.get() or {}).items():
         leaving = [at for at, line in enumerate(lines) if _split(line)[0] in keys]
         if leaving and len(leaving) == len(lines):
-            document.put(place, [])
+            document.put(path, [])
             continue
         for at in reversed(leaving):
-            document.drop((*place, at))
+            document.drop((*path, at))
     return document.text
 
 

@@ -33,9 +33,9 @@ from sloth.runtime.context import RunContext
 def list_cancellable(context: RunContext, names: Sequence[str]) -> list[str]:
     """List the given nodes that have a pending removal. Raises KubernetesError if such a node has already left etcd."""
     record, distribution = context.record, context.tools.distribution
-    goal = record.goal or Goal()
+    pending = record.goal or Goal()
     marked = {name for name, node in record.nodes.items() if node.leaving or node.successors}
-    going = [name for name in dict.fromkeys(names) if name in {*marked, *goal.replace, *goal.idle_spares}]
+    going = [name for name in dict.fromkeys(names) if name in {*marked, *pending.replace, *pending.idle_spares}]
     servers = [lease.name for lease in record.leases if lease.name in going and lease.role == "control-plane"]
     if servers and isinstance(distribution, HasEtcd):
         context.run(
@@ -77,27 +77,29 @@ def _count_with(loaded: Loaded, record: Record, names: Sequence[str]) -> dict[st
 
     A pool is skipped if the user has edited its count since the removal was requested.
     """
-    goal = record.goal or Goal()
-    kept = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in goal.remove)
-    edited = [pool for pool in loaded.spec.pools if kept[pool.name] and goal.counts.get(pool.name) == pool.count]
+    pending = record.goal or Goal()
+    kept = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in pending.remove)
+    edited = [pool for pool in loaded.spec.pools if kept[pool.name] and pending.counts.get(pool.name) == pool.count]
     return {pool.name: pool.count + kept[pool.name] for pool in edited}
 
 
 def _without_removals(record: Record, names: Sequence[str]) -> Record:
     record = record.with_nodes({name: {"leaving": False, "successors": ()} for name in names})
-    goal = record.goal
-    if goal is None:
+    pending = record.goal
+    if pending is None:
         return record
     recorded = {lease.name for lease in record.leases}
     # A spare node that is kept takes the place of the replacement machine that has not joined.
-    given_up = [node for spare, node in goal.spares.items() if spare in names and not record.node(node).joined]
-    given_up += [spare for spare, node in goal.spares.items() if node in names]
+    given_up = [node for spare, node in pending.spares.items() if spare in names and not record.node(node).joined]
+    given_up += [spare for spare, node in pending.spares.items() if node in names]
     record = mark_leaving(record, recorded.intersection(given_up))
-    pools = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in goal.remove)
-    goal = replace(goal.without([*names, *given_up]), counts={pool: count + pools[pool] for pool, count in goal.counts.items()})
-    has_nodes = goal.replace or goal.remove or any(not record.node(name).is_complete for name in goal.add)
-    has_edits = goal.document and list_edited_settings(record.document, goal.document)
-    return replace(record, goal=goal if has_nodes or has_edits or given_up else None)
+    pools = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in pending.remove)
+    pending = replace(
+        pending.without([*names, *given_up]), counts={pool: count + pools[pool] for pool, count in pending.counts.items()}
+    )
+    has_nodes = pending.replace or pending.remove or any(not record.node(name).is_complete for name in pending.add)
+    has_edits = pending.document and list_edited_settings(record.document, pending.document)
+    return replace(record, goal=pending if has_nodes or has_edits or given_up else None)
 
 
 @dataclass(frozen=True)

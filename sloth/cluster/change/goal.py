@@ -39,24 +39,24 @@ def drop_done(request: Request, record: Record) -> Request:
 
 def with_request(spec: ClusterSpec, record: Record, request: Request) -> Record:
     """Return the state with the request added to its pending change. Raises UsageError or ConfigError."""
-    goal = record.goal or Goal()
+    pending = record.goal or Goal()
     recorded = {lease.name for lease in record.leases}
     # A node that was deleted but not recreated may appear only in the spec.
     missing = [name for name in request.replace if name not in recorded and name in plan(spec, record).add]
     require_recorded(record, [name for name in request.named if name not in missing])
     _refuse_removing_successors(record, request.remove)
     replaced = [name for name in request.replace if name in recorded]
-    goal = replace(
-        goal,
-        commands=_join(goal.commands, [request.command]),
-        add=_join(_drop(goal.add, request.named), [*missing, *(lease.name for lease in request.add)]),
-        remove=_join(_drop(goal.remove, replaced), request.remove),
-        replace=_join(_drop(goal.replace, request.remove), replaced),
-        spares={spare: node for spare, node in goal.spares.items() if node not in request.remove},
-        counts={**goal.counts, **request.counts},
-        is_edit_pending=request.edit is not None or (goal.is_edit_pending and request.is_repair),
+    pending = replace(
+        pending,
+        commands=_join(pending.commands, [request.command]),
+        add=_join(_drop(pending.add, request.named), [*missing, *(lease.name for lease in request.add)]),
+        remove=_join(_drop(pending.remove, replaced), request.remove),
+        replace=_join(_drop(pending.replace, request.remove), replaced),
+        spares={spare: node for spare, node in pending.spares.items() if node not in request.remove},
+        counts={**pending.counts, **request.counts},
+        is_edit_pending=request.edit is not None or (pending.is_edit_pending and request.is_repair),
     )
-    record = replace(record, goal=_with_order(goal, request, replaced))
+    record = replace(record, goal=_with_order(pending, request, replaced))
     if request.add:
         order = {pool.name: index for index, pool in enumerate(spec.pools)}  # the same order that `up` uses
         leases = sorted((*record.leases, *request.add), key=lambda lease: (order.get(lease.pool, len(order)), lease.ordinal))
@@ -96,9 +96,9 @@ def with_successors(spec: ClusterSpec, record: Record, names: Sequence[str]) -> 
 
 def with_plan(record: Record, nodes: Plan) -> Record:
     """Return the state with the nodes that this plan adds and removes recorded in its pending change."""
-    goal = record.goal or Goal()
-    going = _drop([lease.name for lease in nodes.remove], goal.replace)
-    return replace(record, goal=replace(goal, add=_join(goal.add, nodes.add), remove=_join(goal.remove, going)))
+    pending = record.goal or Goal()
+    going = _drop([lease.name for lease in nodes.remove], pending.replace)
+    return replace(record, goal=replace(pending, add=_join(pending.add, nodes.add), remove=_join(pending.remove, going)))
 
 
 def without_request(record: Record, request: Request) -> Record:
@@ -106,17 +106,17 @@ def without_request(record: Record, request: Request) -> Record:
 
     The goal is kept only for nodes that are still waiting, and for work that a repair left unfinished.
     """
-    goal = record.goal
-    if goal is None:
+    pending = record.goal
+    if pending is None:
         return record
-    remove = tuple(name for name in goal.remove if record.node(name).leaving or record.node(name).successors)
-    waiting = {*remove, *goal.replace, *goal.spares.values()}
-    others = _drop(goal.commands, [request.command])
+    remove = tuple(name for name in pending.remove if record.node(name).leaving or record.node(name).successors)
+    waiting = {*remove, *pending.replace, *pending.spares.values()}
+    others = _drop(pending.commands, [request.command])
     is_partial = request.is_repair or bool(request.targets)
-    if not (waiting or goal.document or (is_partial and others)):
+    if not (waiting or pending.document or (is_partial and others)):
         return replace(record, goal=None)
-    commands = others if others and waiting.isdisjoint(request.named) else goal.commands
-    return replace(record, goal=replace(goal, commands=commands, remove=remove))
+    commands = others if others and waiting.isdisjoint(request.named) else pending.commands
+    return replace(record, goal=replace(pending, commands=commands, remove=remove))
 
 
 def _join(names: Iterable[str], more: Iterable[str]) -> tuple[str, ...]:

@@ -38,7 +38,7 @@ class Change:
     def going(self) -> list[str]:
         """List the existing nodes whose machines will be deleted, in order of deletion."""
         present = {lease.name for lease in self.before.leases}
-        return list(dict.fromkeys(name for turn in self.turns for name in turn.going if name in present))
+        return list(dict.fromkeys(name for batch in self.turns for name in batch.going if name in present))
 
 
 def plan_change(context: RunContext, request: Request, consent: Consent) -> Change:
@@ -52,12 +52,12 @@ def plan_change(context: RunContext, request: Request, consent: Consent) -> Chan
     replaced = list_due(wanted, request)
     refuse_impossible(before, replaced)
     ready = _find_ready(context, wanted, request, consent) if replaced and not request.is_repair else []
-    turns = plan_turns(spec, wanted, request, ready)
+    batches = plan_turns(spec, wanted, request, ready)
     if request.targets:
-        turns = [replace(turns[0], plan=narrow(context.cluster(), request.targets).plan)]
-    check_move(context, turns)
+        batches = [replace(batches[0], plan=narrow(context.cluster(), request.targets).plan)]
+    check_move(context, batches)
     kept = [name for name in replaced if wanted.goal and name in wanted.goal.keep_volumes]
-    return Change(request=request, turns=turns, before=before, replaced=replaced, kept=kept)
+    return Change(request=request, turns=batches, before=before, replaced=replaced, kept=kept)
 
 
 def _find_ready(context: RunContext, wanted: Record, request: Request, consent: Consent) -> list[str]:

@@ -53,9 +53,9 @@ def _announce_handover(context: RunContext, question: str, consent: Consent) -> 
 
 def _announce_more(context: RunContext, change: Change) -> None:
     """Report everything that the run will do beyond what its command line asked for."""
-    request, goal = change.request, change.before.goal
-    if goal and goal.commands != (UP,) and (request.finishes_goal or request.command in goal.commands):
-        context.adapters.emit(Event(kind="note", title=f"continuing {goal.title}"))
+    request, pending = change.request, change.before.goal
+    if pending and pending.commands != (UP,) and (request.finishes_goal or request.command in pending.commands):
+        context.adapters.emit(Event(kind="note", title=f"continuing {pending.title}"))
     is_about_nodes = request.command != UP and not request.is_repair
     if is_about_nodes and (edits := list_edited_settings(change.before.document, context.loaded.raw)):
         context.warn(describe_edits(edits))
@@ -101,9 +101,9 @@ def _has_spec_dropped(context: RunContext, change: Change, names: list[str]) -> 
 
 def _describe_order(change: Change) -> str:
     """Explain whether a spare node covers for each replaced node, or whether the node is deleted first."""
-    spares = dict.fromkeys(turn.plan.add[0] for turn in change.turns if turn.spare_for)
+    spares = dict.fromkeys(batch.plan.add[0] for batch in change.turns if batch.spare_for)
     text = f"A spare node joins first, and is deleted when the new server is Ready: {', '.join(spares)}.\n" if spares else ""
-    taken_out = [lease for turn in change.turns if turn.kind == "take-out" for lease in turn.plan.remove]
+    taken_out = [lease for batch in change.turns if batch.kind == "take-out" for lease in batch.plan.remove]
     if not taken_out or change.kept or change.request.is_repair:
         return text
     names = [lease.name for lease in taken_out]

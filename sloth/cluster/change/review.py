@@ -72,7 +72,7 @@ def _review_volumes(context: RunContext, change: Change, consent: Consent) -> Lo
     loss = plan_copies(context, change.kept, change.going, keep=bool(change.kept), lose=may_be_unknown)
     if not change.request.is_scaling:
         _require_copies(change, loss)
-        return with_moves(context, loss, [turn.plan for turn in change.turns])
+        return with_moves(context, loss, [batch.plan for batch in change.turns])
     if loss.error:  # unlike other repairs, scaling cannot bring the API back
         raise loss.error
     loss = replace(loss, volumes=[*loss.volumes, *loss.rebuilt], rebuilt=())  # the autoscaler rebuilds nothing
@@ -129,7 +129,7 @@ def _guard_protect(context: RunContext, change: Change) -> None:
 
 def _guard_providers(context: RunContext, change: Change) -> None:
     staying = {lease.name for lease in change.before.leases}.difference(change.going)
-    leases = (*change.before.leases, *(lease for turn in change.turns for lease in turn.plan.leases))
+    leases = (*change.before.leases, *(lease for batch in change.turns for lease in batch.plan.leases))
     for provider in sorted({lease.provider for lease in leases if lease.name not in staying}):
         require_provider(context, provider)
 
@@ -149,19 +149,19 @@ def _guard_quorum(context: RunContext, change: Change) -> None:
     # Removing a node by name does not start a stopped cluster, so such a removal is always checked.
     if servers.isdisjoint(change.going) and not change.request.remove:
         return
-    if any(turn.plan.moving_server for turn in change.turns):  # etcd gets its new member before the run checks the removal
+    if any(batch.plan.moving_server for batch in change.turns):  # etcd gets its new member before the run checks the removal
         return
     # A `converge` batch starts machines and opens firewalls, and then repeats this check before its first removal.
-    may_mend = (change.turns[0].kind == "converge" and not change.request.named) or change.request.is_repair
-    if may_mend and servers.difference(change.going) & context.run([Survey()], context.cluster(as_recorded=True)).stopped:
+    may_fix = (change.turns[0].kind == "converge" and not change.request.named) or change.request.is_repair
+    if may_fix and servers.difference(change.going) & context.run([Survey()], context.cluster(as_recorded=True)).stopped:
         return
-    if may_mend and len(servers.intersection(change.turns[0].plan.later)) > 1:  # only the run itself can determine their order
+    if may_fix and len(servers.intersection(change.turns[0].plan.later)) > 1:  # only the run itself can determine their order
         return
     check = LeaveCheck(context.tools.distribution, tuple(change.going))
     try:
         context.attempt([*find_server_phases(context.tools), check], context.cluster(as_recorded=True))
     except KubernetesError as error:
-        if not (may_mend and error.code == "kubernetes/no-server"):
+        if not (may_fix and error.code == "kubernetes/no-server"):
             raise
 
 
@@ -194,12 +194,12 @@ def list_steps(context: RunContext, change: Change) -> list[NodeStep]:
     locations = locate_new_nodes(context, change)
     cluster = context.cluster(as_recorded=True)
     steps: list[NodeStep] = []
-    for turn in change.turns:
-        if turn.kind == "take-out":
-            wipes = not set(turn.going).issubset(change.kept)
-            steps.append(Leave(nodes=tuple(turn.going), returns=True, wipes=wipes, hands_over=wipes))
+    for batch in change.turns:
+        if batch.kind == "take-out":
+            wipes = not set(batch.going).issubset(change.kept)
+            steps.append(Leave(nodes=tuple(batch.going), returns=True, wipes=wipes, hands_over=wipes))
         else:
-            steps += list_removal_steps(replace(cluster, record=turn.record, plan=turn.plan), locations)
+            steps += list_removal_steps(replace(cluster, record=batch.record, plan=batch.plan), locations)
     return steps
 
 
@@ -211,4 +211,4 @@ def _has_work_before_addons(context: RunContext, change: Change) -> bool:
     cluster = context.cluster(as_recorded=True)
     is_edited = context.record.document != dict(context.loaded.raw)
     has_addons = context.record.kubeconfig is not None and bool(context.record.addons or chosen(cluster.spec, cluster.version))
-    return has_addons and (is_edited or any(turn.plan.changes for turn in change.turns))
+    return has_addons and (is_edited or any(batch.plan.changes for batch in change.turns))

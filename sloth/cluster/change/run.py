@@ -37,7 +37,7 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
     require_consent(context, change, review, consent)
     if not context.record.founded:
         context.remember_document()  # save the new cluster's initial spec in case this run is interrupted
-    if request.edit or any(turn.plan.changes for turn in change.turns):
+    if request.edit or any(batch.plan.changes for batch in change.turns):
         save_goal(context, change.request)
     if not request.is_scaling:
         track_api_address(context.options, context.record)

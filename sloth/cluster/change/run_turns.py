@@ -38,39 +38,39 @@ def run_turns(context: RunContext, change: Change, review: Review, consent: Cons
     rehearse_drains(context, change.going)
     if context.rehearsal is None:  # a dry run has already listed the copies in the prompt
         store_copies(context, review.loss.kept)
-    lost, silent = tuple(announce_strays(context, review.loss)), request.silent
+    lost, unreachable = tuple(announce_strays(context, review.loss)), request.silent
     runs: list[Cluster] = []
-    for number, turn in enumerate(change.turns):
+    for number, batch in enumerate(change.turns):
         if runs:
-            _require_complete(runs[-1], turn)
-        if turn.plan.changes:
-            context.save(begin_turn(context.record, turn))
+            _require_complete(runs[-1], batch)
+        if batch.plan.changes:
+            context.save(begin_turn(context.record, batch))
         cluster = replace(
-            context.cluster(as_recorded=True).with_silent(silent),
-            plan=turn.plan,
+            context.cluster(as_recorded=True).with_silent(unreachable),
+            plan=batch.plan,
             as_planned=request.as_planned,
             lose_volumes=consent.allows_data_loss,
             confirm=make_confirm(context.options.user, yes=consent.yes) if consent.covers_addons else None,
             compared=None if number else review.compared,
-            kept_volumes=frozenset(volume.name for volume in review.loss.kept if volume.nodes[0] in turn.going),
+            kept_volumes=frozenset(volume.name for volume in review.loss.kept if volume.nodes[0] in batch.going),
             lost_volumes=lost,
             broken_addons=runs[-1].broken_addons if runs else {},
         )
         checks = _list_last_checks(context, request, review, consent)
-        phases = list_phases(context.tools, request, turn, checks)
+        phases = list_phases(context.tools, request, batch, checks)
         # The autoscaler abandons a new node that becomes unreachable, so a scaling run does not continue without it.
         runs.append(context.run(phases, cluster) if request.is_scaling else run_past_silence(context, phases, cluster))
         if context.rehearsal:  # a dry run would still see the old machines in the next batch, so predict the remaining batches
             predict_turns(context.rehearsal, change.turns[1:])
             end_dry_run(context.options)
         lost = runs[-1].lost_volumes
-        silent = {name: runs[-1].silent[name] for name in runs[-1].silent_staying}
+        unreachable = {name: runs[-1].silent[name] for name in runs[-1].silent_staying}
     return runs
 
 
-def list_phases(tools: Tools, request: Request, turn: Turn, checks: Sequence[Phase] = ()) -> list[Phase]:
+def list_phases(tools: Tools, request: Request, batch: Turn, checks: Sequence[Phase] = ()) -> list[Phase]:
     """List the phases of a batch. `checks` are inserted after the last phase that can reject a spec before any node changes."""
-    if turn.only_removes:
+    if batch.only_removes:
         return list_removal_phases(tools)
     phases = request.list_phases(tools)
     phases = [replace(phase, is_up=request.raises_schema) if isinstance(phase, Harden) else phase for phase in phases]
@@ -90,7 +90,7 @@ def _list_last_checks(context: RunContext, request: Request, review: Review, con
     return phases
 
 
-def _require_complete(last: Cluster, turn: Turn) -> None:
+def _require_complete(last: Cluster, batch: Turn) -> None:
     """Stop before the next batch if unreachable nodes kept the previous batch from finishing, by raising those nodes' errors."""
     record = last.record
     recorded = {lease.name for lease in record.leases}
@@ -98,16 +98,16 @@ def _require_complete(last: Cluster, turn: Turn) -> None:
     absent = [name for name in new if not (last.answers(name) and record.node(name).joined)]
     if stayed := [lease.name for lease in last.plan.remove if lease.name in recorded]:
         refuse_silent(last, f"{', '.join(stayed)} stays until its successor is Ready", "sloth up")
-    if absent and (turn.kind == "take-out" or turn.spare_for):
-        refuse_silent(last, f"{', '.join(turn.going)} stays until {', '.join(absent)} is back", "sloth up")
+    if absent and (batch.kind == "take-out" or batch.spare_for):
+        refuse_silent(last, f"{', '.join(batch.going)} stays until {', '.join(absent)} is back", "sloth up")
 
 
-def predict_turns(rehearsal: Rehearsal, turns: Sequence[Turn]) -> None:
+def predict_turns(dry_run: Rehearsal, batches: Sequence[Turn]) -> None:
     """Add the machines that these batches would create and delete to the results of a dry run."""
-    for turn in turns:
-        created = [lease for lease in turn.plan.leases if lease.name in turn.plan.add]
-        for lease in (*created, *turn.plan.remove):
+    for batch in batches:
+        created = [lease for lease in batch.plan.leases if lease.name in batch.plan.add]
+        for lease in (*created, *batch.plan.remove):
             action: Action = "create" if lease in created else "delete"
             machine = MachineChange(node=lease.name, action=action, kind=SERVER, name=lease.name, provider=lease.provider)
-            rehearsal.machines.append(machine)
-            rehearsal.planned.append(Planned(_LATER, lease.name, machine.title, changed=True, predicted=True))
+            dry_run.machines.append(machine)
+            dry_run.planned.append(Planned(_LATER, lease.name, machine.title, changed=True, predicted=True))

@@ -91,14 +91,14 @@ def _read_choices(document: Mapping[str, Any], name: str, fields: Sequence[str])
     return {}
 
 
-def check_move(context: RunContext, turns: Sequence[Turn]) -> None:
+def check_move(context: RunContext, batches: Sequence[Turn]) -> None:
     """Raise ConfigError if these batches would delete the last server too early, or would begin a move that is not safe."""
-    for turn in turns:
-        members = [x.name for x in turn.record.leases if x.role == "control-plane" and turn.record.node(x.name).joined]
-        if len(members) == 1 and members[0] in turn.going and members[0] not in turn.plan.later:
+    for batch in batches:
+        members = [x.name for x in batch.record.leases if x.role == "control-plane" and batch.record.node(x.name).joined]
+        if len(members) == 1 and members[0] in batch.going and members[0] not in batch.plan.later:
             summary = f"{members[0]} is the only control-plane node, so it cannot leave before a new one has joined"
             raise ConfigError("plan/control-plane-replaced", summary, where="spec.pools", hint="sloth plan")
-        if turn.plan.moving_server and members == [turn.plan.moving_server]:
+        if batch.plan.moving_server and members == [batch.plan.moving_server]:
             _require_movable(context, members[0])
 
 
@@ -119,9 +119,9 @@ def _require_movable(context: RunContext, name: str) -> None:
         raise explain_lost_server(name, record) from error
 
 
-def require_intent(context: RunContext, request: Request, turns: Sequence[Turn], *, yes: bool) -> None:
+def require_intent(context: RunContext, request: Request, batches: Sequence[Turn], *, yes: bool) -> None:
     """Refuse to begin a move that may be the result of a typo or of an older checkout. Raises SlothError."""
-    name = next((turn.plan.moving_server for turn in turns if turn.plan.moving_server), "")
+    name = next((batch.plan.moving_server for batch in batches if batch.plan.moving_server), "")
     if not name or (context.record.goal and name in context.record.goal.remove):
         return
     if request.command != UP and name not in request.remove:
@@ -147,9 +147,9 @@ def _refuse_mere_rename(context: RunContext, name: str) -> None:
         raise explain_blocked(name, f"the pool {old} is now named {new}, but describes the same machine", "sloth plan", detail)
 
 
-def with_move_notice(context: RunContext, turns: Sequence[Turn], outages: Outages) -> Outages:
+def with_move_notice(context: RunContext, batches: Sequence[Turn], outages: Outages) -> Outages:
     """Add what a move means for the whole cluster to the predicted outages of its workloads."""
-    plan = next((turn.plan for turn in turns if turn.plan.moving_server), None)
+    plan = next((batch.plan for batch in batches if batch.plan.moving_server), None)
     if plan is None:
         return outages
     spec, old = context.loaded.spec, plan.moving_server

@@ -79,21 +79,21 @@ def plan_scaling(record: Record, request: Request) -> Turn:
     return Turn(kind="converge", plan=nodes, record=record)
 
 
-def begin_turn(record: Record, turn: Turn) -> Record:
+def begin_turn(record: Record, batch: Turn) -> Record:
     """Return the state with this batch's nodes added to its pending change."""
-    record = with_plan(record, turn.plan)
-    if not turn.spare_for or record.goal is None:
+    record = with_plan(record, batch.plan)
+    if not batch.spare_for or record.goal is None:
         return record
-    spares = {**record.goal.spares, turn.plan.add[0]: turn.spare_for}
-    return mark_leaving(replace(record, goal=replace(record.goal, spares=spares)), [turn.spare_for])
+    spares = {**record.goal.spares, batch.plan.add[0]: batch.spare_for}
+    return mark_leaving(replace(record, goal=replace(record.goal, spares=spares)), [batch.spare_for])
 
 
 def _goes_at_once(name: str, record: Record, ready: Collection[str]) -> bool:
-    goal = record.goal or Goal()
-    if name in goal.keep_volumes:  # the node's volume copies would become stale while other nodes are replaced
+    pending = record.goal or Goal()
+    if name in pending.keep_volumes:  # the node's volume copies would become stale while other nodes are replaced
         return True
     if record.node(name).leaving:
-        return name in goal.remove_first or name not in goal.spares.values()
+        return name in pending.remove_first or name not in pending.spares.values()
     return name not in ready  # otherwise the other batches would wait in vain for this node
 
 
@@ -141,10 +141,10 @@ class _Planner:
 
     def _take(self, kind: Kind, nodes: Plan, spare_for: str = "") -> None:
         only_removes = kind == "make-room" or (kind == "take-out" and not all(is_specified(self.spec, x) for x in nodes.leases))
-        turn = Turn(kind=kind, plan=nodes, record=self.record, spare_for=spare_for, only_removes=only_removes)
-        record = begin_turn(self.record, turn)
-        self.turns.append(replace(turn, record=record))
-        record = reduce(Record.without_node, turn.going, record)
+        batch = Turn(kind=kind, plan=nodes, record=self.record, spare_for=spare_for, only_removes=only_removes)
+        record = begin_turn(self.record, batch)
+        self.turns.append(replace(batch, record=record))
+        record = reduce(Record.without_node, batch.going, record)
         if not only_removes:
             record = record.with_nodes({lease.name: {"joined": True, "setup_pending": False} for lease in nodes.leases})
         self.record = replace(record, leases=nodes.leases)
@@ -155,13 +155,13 @@ def _plan_repair(spec: ClusterSpec, record: Record) -> Plan:
 
     The plan keeps the recorded nodes, creates the nodes that the pending change has yet to add, and finishes started removals.
     """
-    goal = record.goal or Goal()
-    swapped = {lease for lease in record.leases if record.node(lease.name).successors or lease.name in goal.idle_spares}
+    pending = record.goal or Goal()
+    swapped = {lease for lease in record.leases if record.node(lease.name).successors or lease.name in pending.idle_spares}
     dropped = swapped.intersection(list_leaving(spec, record)) if swapped else set()
     going = tuple(lease for lease in record.leases if record.node(lease.name).leaving or lease in dropped)
     staying = [lease for lease in record.leases if lease not in going]
     with_copies = {kept.copy.node for kept in kept_volumes(record)}  # only the original command recreates these nodes
-    awaited = set(goal.add) - {lease.name for lease in record.leases} - with_copies
+    awaited = set(pending.add) - {lease.name for lease in record.leases} - with_copies
     new = [lease for lease in plan(spec, record).leases if lease.name in awaited] if awaited else []
     nodes = Plan(
         leases=(*staying, *new),

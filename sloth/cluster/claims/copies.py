@@ -284,14 +284,14 @@ def _list_files(stored: StoredCopy) -> list[str]:
     return [part.file for part in stored.copy.parts]
 
 
-def search_copies(place: Place, record: Record, names: Sequence[str]) -> Copies:
+def search_copies(location: Place, record: Record, names: Sequence[str]) -> Copies:
     """Read only the backups that are needed to restore the named PVCs or volumes, instead of all backups."""
-    search = search_catalogue(place, record.cluster, record)
+    search = search_catalogue(location, record.cluster, record)
     for name in names:
         search.find_copy(stand_in_for(name))
-    require_unambiguous(search.rows, search.lineages, place)
+    require_unambiguous(search.rows, search.lineages, location)
     return Copies(
-        place, sort_newest_first(search.rows), keyring(record), follows_logs=True, rewinds=read_rewinds(record), search=search
+        location, sort_newest_first(search.rows), keyring(record), follows_logs=True, rewinds=read_rewinds(record), search=search
     )
 
 
@@ -304,17 +304,17 @@ def read_copies(context: RunContext, until: str = "") -> Copies:
     return copies.until(until) if until else replace(copies, follows_logs=True)
 
 
-def read_copies_at(place: Place, cluster: str, context: RunContext, chosen: str) -> Copies:
+def read_copies_at(location: Place, cluster: str, context: RunContext, chosen: str) -> Copies:
     """Read all backups of the given cluster from the given backup location.
 
     Unless `chosen` names a backup, this fails if it is unclear which backup is the newest.
     """
     record = context.record
-    search = search_catalogue(place, cluster, record, named=chosen, follows=True)
+    search = search_catalogue(location, cluster, record, named=chosen, follows=True)
     rows = search.read_all()
     if not chosen:
-        require_unambiguous(rows, search.lineages, place)
-    return Copies(place, sort_newest_first(rows), keyring(record), rewinds=read_rewinds(record))
+        require_unambiguous(rows, search.lineages, location)
+    return Copies(location, sort_newest_first(rows), keyring(record), rewinds=read_rewinds(record))
 
 
 def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copies:
@@ -325,12 +325,12 @@ def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copie
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 
     spec = context.loaded.spec
-    place = open_location(context.options, context.loaded)
-    row = find_row(place, spec.name, context.record, backup)
+    location = open_location(context.options, context.loaded)
+    row = find_row(location, spec.name, context.record, backup)
     if row.contents is None and row.unread:
         raise row.unread.as_error("")
     if row.contents is None:
-        read_trusted_manifest(place, backup, keyring(context.record))  # raises what is wrong with it
+        read_trusted_manifest(location, backup, keyring(context.record))  # raises what is wrong with it
     else:
-        require_trust(context.options, place, context.record, row.contents, allowed=allowed)
-    return Copies(place, [row], keyring(context.record), backup)
+        require_trust(context.options, location, context.record, row.contents, allowed=allowed)
+    return Copies(location, [row], keyring(context.record), backup)

@@ -299,7 +299,7 @@ class _Restorer:
         claim = self.objects.claims.get(wanted.claim, {})
         if not wanted.source and claim.get("spec", {}).get("volumeName"):
             return str(claim["spec"]["volumeName"])
-        names = (name_volume(wanted.claim, f"{file} {turn}" if turn else file) for turn in count())
+        names = (name_volume(wanted.claim, f"{file} {attempt}" if attempt else file) for attempt in count())
         own = (None, claim.get("metadata", {}).get("uid"))
         owners = {name: item["spec"].get("claimRef", {}).get("uid") for name, item in self.objects.volumes.items()}
         return next(name for name in names if owners.get(name) in own)

@@ -135,8 +135,8 @@ class Comparison:
         """List the joined nodes that have a machine but are unreachable, so that their version cannot be verified."""
         record = self.cluster.record
         members = [name for name, node in record.nodes.items() if node.joined and not node.leaving]
-        silent = [name for name in members if name in self.machines and not self.view.answered(name)]
-        return [lease for lease in self.view.leases if lease.name in silent and not is_shut_out(record, lease.name)]
+        unreachable = [name for name in members if name in self.machines and not self.view.answered(name)]
+        return [lease for lease in self.view.leases if lease.name in unreachable and not is_shut_out(record, lease.name)]
 
     def _list_versions(self, names: Iterable[str]) -> list[str]:
         # kubeadm upgrades a node's API server before its kubelet.

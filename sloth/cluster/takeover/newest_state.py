@@ -140,10 +140,13 @@ def _choose_newer(options: Options, loaded: Loaded, record: Record, note: Import
 
 def _read_copy(context: RunContext, manifest: Manifest, *, allowed: bool | None) -> tuple[Export | None, Export | None]:
     """Read the state and the spec files from a backup."""
-    place, title = open_location(context.options, context.loaded), f"the state in {manifest.name}"
-    require_trust(context.options, place, context.record, manifest, allowed=allowed)
+    location, title = open_location(context.options, context.loaded), f"the state in {manifest.name}"
+    require_trust(context.options, location, context.record, manifest, allowed=allowed)
     key = key_of(context, manifest)
-    with decrypted(context, place, manifest.name + ARCHIVE, sha256=manifest.archive_sha256, key=key, title=title) as (plain, _):
+    with decrypted(context, location, manifest.name + ARCHIVE, sha256=manifest.archive_sha256, key=key, title=title) as (
+        plain,
+        _,
+    ):
         packed = read_packed(plain, manifest.name)
     try:
         copy = unpack(packed.get(STATE_FILE, b""), manifest.name)

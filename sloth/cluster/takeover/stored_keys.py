@@ -40,18 +40,18 @@ def fetch_missing_keys(options: Options, loaded: Loaded, backup: str, *, allowed
     name = loaded.spec.name
     if not loaded.spec.backup.to:
         return
-    state, place = state_of(options, name), place_of(options, loaded.spec)
-    record, files = state.load() or Record(cluster=name), place.names()
+    state, location = state_of(options, name), place_of(options, loaded.spec)
+    record, files = state.load() or Record(cluster=name), location.names()
     own = [fingerprint(keys.certificate) for keys in keyring(record) if keys.key]
     candidates = list_key_files(files, name)
-    needed = _read_needed_key(place, backup, manifests_in(files, name)) if candidates else ""
+    needed = _read_needed_key(location, backup, manifests_in(files, name)) if candidates else ""
     if not candidates or needed in own or (own and not needed):
         return
     replaced = {key for keys in keyring(record) for key in list_replaced(keys.certificate)}  # the checkout may be outdated
     pins = set(peek_lock(loaded.files[0]).backup_keys(name)) - replaced
     found: list[Keys] = []
     refusals: list[KubernetesError] = []
-    stored = {file: parse_key_file(place.read(file)) for file in candidates}
+    stored = {file: parse_key_file(location.read(file)) for file in candidates}
     for file in sorted(stored, key=lambda file: needed not in stored[file].keys):
         try:
             found += _open(options, loaded, file, stored[file], pins, is_first=not keyring(record), allowed=allowed)
@@ -61,17 +61,17 @@ def fetch_missing_keys(options: Options, loaded: Loaded, backup: str, *, allowed
         raise refusals[0]
     if with_keyring(record, found) == record:
         return  # the choice of the backup reports which key is missing
-    end_dry_run(options, f"The backup keys at {place.address} open, and are added to the state. The nodes were not checked.")
+    end_dry_run(options, f"The backup keys at {location.address} open, and are added to the state. The nodes were not checked.")
     with hold_lock(state, "restore"):
         state.save(with_keyring(state.load() or record, found))
-    options.user.notify(f"{name}: took the backup keys from {place.address}")
+    options.user.notify(f"{name}: took the backup keys from {location.address}")
 
 
-def _read_needed_key(place: Place, backup: str, backups: Sequence[str]) -> str:
+def _read_needed_key(location: Place, backup: str, backups: Sequence[str]) -> str:
     """Return the fingerprint of the key that a backup names, or "". The manifest's signature is checked later."""
     if backups and backup in ("", *backups):
         with suppress(Unreadable):
-            return split(place.read((backup or backups[0]) + MANIFEST)).manifest.sealed_for
+            return split(location.read((backup or backups[0]) + MANIFEST)).manifest.sealed_for
     return ""
 
 

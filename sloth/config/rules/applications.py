@@ -98,19 +98,19 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
         problems += check_bucket(entry, spec, used, others.installed)
         others.add(entry)
         path = ("spec", "addons", index, "values")
-        for place, name, value in _list_variables(entry):
-            tree = context.places.trees.get((*path, *place, name))
+        for env_path, name, value in _list_variables(entry):
+            tree = context.places.trees.get((*path, *env_path, name))
             written = tree.text if tree else ""
             if isinstance(value, int) and written not in ("", str(value).lower()):
-                problems.append((place[0], f"would get {name}={str(value).lower()}", f'write `{name}: "{written}"`'))
+                problems.append((env_path[0], f"would get {name}={str(value).lower()}", f'write `{name}: "{written}"`'))
         depends = tuple((*path, name) for name in ("image", "port", "domain", "database", "volume", "user", "command"))
         for value, summary, hint in problems:
             where = (*path, value) if value in entry.values else path[:-1]
             rule = "`sloth addons show app` lists the values"
             yield context.find("config/addon-requires", where, f"{entry.name} {summary}", hint, rule=rule, depends=depends)
-        for place, error in list_text_errors(entry, None).items():
+        for env_path, error in list_text_errors(entry, None).items():
             rule = "a text means what it means in Docker Compose"
-            yield context.find(error.code, (*path, *place), error.summary, error.hint, rule=rule, depends=(path,))
+            yield context.find(error.code, (*path, *env_path), error.summary, error.hint, rule=rule, depends=(path,))
 
 
 def _check_replicas(context: RuleContext, index: int, entry: AddonSpec) -> Iterator[Finding]:
@@ -226,15 +226,15 @@ def _check_database(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
 
 
 def _check_database_references(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
-    for place, variable, value in _list_variables(entry):
+    for env_path, variable, value in _list_variables(entry):
         name = value.get("from") if isinstance(value, Mapping) else None
         if name is None or name == name_database(entry):
             continue
         if name not in others.databases:
             hint = f"write `from: {name}-db`" if f"{name}-db" in others.databases else "move that database's entry above this one"
-            yield place[0], f"takes {variable} from the database `{name}`, which no entry above it has", hint
+            yield env_path[0], f"takes {variable} from the database `{name}`, which no entry above it has", hint
         elif others.databases[name].namespace != entry.namespace:
-            yield place[0], f"is not in the namespace of {name}", "give both entries the same `namespace`"
+            yield env_path[0], f"is not in the namespace of {name}", "give both entries the same `namespace`"
 
 
 def _check_ports(entry: AddonSpec, others: _Others) -> Iterator[Problem]:

@@ -71,27 +71,27 @@ def _check_packages(setup: HostSetup) -> Iterator[Problem]:
 def _check_files(setup: HostSetup) -> Iterator[Problem]:
     paths = [file.path for file in setup.files]
     for index, file in enumerate(setup.files):
-        place = ("files", index, "path")
+        field_path = ("files", index, "path")
         if {".", ".."} & set(file.path.split("/")):
-            yield place, f"{file.path} has `.` or `..` in it", "write the path without them"
+            yield field_path, f"{file.path} has `.` or `..` in it", "write the path without them"
         if file.path in paths[:index]:
-            yield place, f"{file.path} is listed twice", "remove one entry"
+            yield field_path, f"{file.path} is listed twice", "remove one entry"
         for patterns, why, hint in _RESERVED_PATHS:
             if any(fnmatchcase(f"{file.path}/", f"{pattern}/*") for pattern in patterns.split()):
-                yield place, f"{file.path} {why}", hint
+                yield field_path, f"{file.path} {why}", hint
                 break
         yield from _check_reboot(file.on_change, ("files", index, "onChange"))
 
 
 def _check_sysctl(setup: HostSetup, *, has_kube_proxy: bool) -> Iterator[Problem]:
     for key, value in setup.sysctl.items():
-        place = ("sysctl", key)
+        field_path = ("sysctl", key)
         if _NEEDED_SYSCTL.get(key, value) != value:
-            yield place, f"{key} is {value}, but nodes need {_NEEDED_SYSCTL[key]}", f"remove `{key}`"
+            yield field_path, f"{key} is {value}, but nodes need {_NEEDED_SYSCTL[key]}", f"remove `{key}`"
         elif key == WATCHES_SYSCTL and not (value.isdigit() and int(value) >= MIN_WATCHES):
-            yield place, f"{key} is {value}, but nodes need at least {MIN_WATCHES}", f"remove `{key}`"
+            yield field_path, f"{key} is {value}, but nodes need at least {MIN_WATCHES}", f"remove `{key}`"
         elif has_kube_proxy and _KUBE_PROXY_SYSCTL.fullmatch(key):
-            yield place, f"{key} is set by kube-proxy at each start", f"remove `{key}`"
+            yield field_path, f"{key} is set by kube-proxy at each start", f"remove `{key}`"
 
 
 def _check_commands(setup: HostSetup) -> Iterator[Problem]:
@@ -105,10 +105,10 @@ def _check_commands(setup: HostSetup) -> Iterator[Problem]:
             yield from _check_reboot(text, ("commands", index, name))
 
 
-def _check_reboot(text: str, place: Path) -> Iterator[Problem]:
+def _check_reboot(text: str, field_path: Path) -> Iterator[Problem]:
     if _REBOOTS.search(_QUOTED.sub("''", text)):
-        summary = f"`{place[-1]}` would stop the host without a drain or a check of the quorum"
-        yield place, summary, "remove that call; sloth reboots after a command with `reboot: true`"
+        summary = f"`{field_path[-1]}` would stop the host without a drain or a check of the quorum"
+        yield field_path, summary, "remove that call; sloth reboots after a command with `reboot: true`"
 
 
 RULES: tuple[Rule, ...] = (host_setups,)

@@ -45,7 +45,7 @@ def periods(context: RuleContext) -> Iterator[Finding]:
                     f"`{show_path(path)}` has no grace period, so the kubelet would not start",
                     f"add `{GRACE_PERIODS}: {{{signal}: 1m}}` beside `evictionSoft`",
                     rule="each soft threshold has a grace period",
-                    depends=tuple((*place, GRACE_PERIODS) for place, _ in layers),
+                    depends=tuple((*layer_path, GRACE_PERIODS) for layer_path, _ in layers),
                 )
 
 

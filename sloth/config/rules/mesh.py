@@ -33,12 +33,12 @@ def relays(context: RuleContext) -> Iterator[Finding]:
 def endpoints(context: RuleContext) -> Iterator[Finding]:
     """Check the hosts' endpoints for errors that the schema's pattern misses: ports out of range and invalid IP addresses."""
     for index, pool in enumerate(context.spec.pools):
-        for place, host in enumerate(pool.hosts):
+        for host_index, host in enumerate(pool.hosts):
             for number, endpoint in enumerate(host.endpoints):
                 if not _is_endpoint(endpoint):
                     yield context.find(
                         "config/mesh-endpoint",
-                        context.pool_path(index, "hosts", place, "endpoints", number),
+                        context.pool_path(index, "hosts", host_index, "endpoints", number),
                         f"`{endpoint}` is not an address with a port",
                         "write it like home.example.org:51820, 203.0.113.7:51820 or [2001:db8::7]:51820",
                         rule="a DNS name or an IP address, and a port from 1 to 65535",
@@ -63,13 +63,13 @@ def private_addresses(context: RuleContext) -> Iterator[Finding]:
     Hosts at two sites may have the same address.
     """
     for index, pool in enumerate(context.spec.pools):
-        for place, host in enumerate(pool.hosts):
+        for host_index, host in enumerate(pool.hosts):
             fault = _find_address_fault(host.private_address, context.spec) if host.private_address else None
             if fault:
                 what, hint = fault
                 yield context.find(
                     "config/private-address",
-                    context.pool_path(index, "hosts", place, "privateAddress"),
+                    context.pool_path(index, "hosts", host_index, "privateAddress"),
                     f"the privateAddress `{host.private_address}` {what}",
                     hint,
                     rule="an IP address of the host, outside the networks of mesh, pods and Services",
@@ -102,15 +102,15 @@ def missing_addresses(context: RuleContext) -> Iterator[Finding]:
     """Require an `address` for each host that cannot join by invitation. Only workers of a WireGuard mesh can be invited."""
     has_tailnet = context.spec.mesh.kind == "tailscale"
     for index, pool in enumerate(context.spec.pools):
-        for place, host in enumerate(pool.hosts):
+        for host_index, host in enumerate(pool.hosts):
             if not host.address and (has_tailnet or pool.role == "control-plane"):
                 yield context.find(
                     "config/no-address",
-                    context.pool_path(index, "hosts", place),
+                    context.pool_path(index, "hosts", host_index),
                     f"host `{host.name}` has no `address`, which {'Tailscale' if has_tailnet else 'a control-plane node'} needs",
                     "add the address at which SSH reaches it",
                     rule="only workers of a WireGuard mesh can join by `sloth nodes invite`",
-                    depends=(("spec", "mesh", "kind"), context.pool_path(index, "hosts", place, "address")),
+                    depends=(("spec", "mesh", "kind"), context.pool_path(index, "hosts", host_index, "address")),
                 )
 
 

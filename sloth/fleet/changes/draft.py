@@ -76,8 +76,8 @@ async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
     }
     for index, step in enumerate(steps):
         if step.action == "create" and step.result:  # a hook's manifest may lack name and namespace
-            place = {"name": step.entry.name, "namespace": step.entry.namespace}
-            writes[index] = Write("create", patched(step.result, {"metadata": place}))
+            identity = {"name": step.entry.name, "namespace": step.entry.namespace}
+            writes[index] = Write("create", patched(step.result, {"metadata": identity}))
     found = await client.run(find_all_losses(list(writes.values()), managers=(client.manager,)))
     losses = dict(zip(writes, found, strict=True))
     return [replace(step, losses=losses.get(index, ())) for index, step in enumerate(steps)]

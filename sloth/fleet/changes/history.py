@@ -129,5 +129,5 @@ class History:
 
 def _list_object(item: Object, *, created: bool) -> ChangedObject:
     entry = entry_of(item, item)
-    place = {"group": entry.group, "kind": entry.kind, "namespace": entry.namespace, "name": entry.name, "uid": entry.uid}
-    return ChangedObject(action="create" if created else "change", **place)
+    identity = {"group": entry.group, "kind": entry.kind, "namespace": entry.namespace, "name": entry.name, "uid": entry.uid}
+    return ChangedObject(action="create" if created else "change", **identity)

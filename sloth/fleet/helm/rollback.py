@@ -66,25 +66,25 @@ class _Work:
     overrules: bool = False
 
     async def rehearse(self, client: AsyncClient) -> list[Step]:
-        rehearsal = Rehearsal(client, name_secret(self.current.summary.name, self.current.summary.revision + 1))
+        recorder = Rehearsal(client, name_secret(self.current.summary.name, self.current.summary.revision + 1))
         try:
-            await self._run(client, rehearsal.write, "the dry run failed; nothing was changed", "--no-hooks")
+            await self._run(client, recorder.write, "the dry run failed; nothing was changed", "--no-hooks")
         except KubernetesError as error:
-            rehearsal.failures.append(error)
-        if rehearsal.moves_owners:
+            recorder.failures.append(error)
+        if recorder.moves_owners:
             raise self.refuse("Helm would switch to server-side apply, which no dry run can predict")
-        if rehearsal.has_conflicts and not self.overrules:
+        if recorder.has_conflicts and not self.overrules:
             self.overrules = True
             return await self.rehearse(client)
-        for request, answer in rehearsal.refused:
+        for request, answer in recorder.refused:
             try:
                 ok(answer, request)
             except SlothError as error:
                 error.detail = self._hide(error.detail)
                 raise
-        if rehearsal.failures:
-            raise rehearsal.failures[0]
-        return sorted(rehearsal.steps, key=lambda step: step.label)
+        if recorder.failures:
+            raise recorder.failures[0]
+        return sorted(recorder.steps, key=lambda step: step.label)
 
     async def carry_out(self, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
         """Run the real rollback. Nothing is added to `done`, because undoing the objects would leave Helm's history wrong."""

@@ -24,17 +24,17 @@ _KINDS = ("deployments.apps", "cronjobs.batch")
 _LEFT_TO_A_TERMINAL = ("assistant/no-record", "web/forbidden", "web/spec-unknown")
 
 
-async def widen_to_application(scope: Scope, mend: Mend) -> Mend:
+async def widen_to_application(scope: Scope, fix: Mend) -> Mend:
     """Convert a fix of one workload into the matching operation on its application. Other fixes are returned unchanged.
 
     Raises SlothError; without the spec or the right, its hint is the operation's command.
     """
-    item = await _read_workload(scope, mend.changes[0]) if len(mend.changes) == 1 else None
+    item = await _read_workload(scope, fix.changes[0]) if len(fix.changes) == 1 else None
     found = find_app_part(item) if item else None
-    operation = _choose_operation(mend.changes[0], item, found) if item and found else None
+    operation = _choose_operation(fix.changes[0], item, found) if item and found else None
     if not (item and operation) or (scope.cluster.is_demo and operation.verb == "app-scale"):  # the demo has no spec to edit
-        return mend
-    return await mend_application(scope, operation, item["metadata"]["namespace"]) or mend
+        return fix
+    return await mend_application(scope, operation, item["metadata"]["namespace"]) or fix
 
 
 async def mend_application(scope: Scope, operation: RunOperation, namespace: str) -> Mend | None:
@@ -62,9 +62,9 @@ async def require_workload_right(scope: Scope, namespace: str) -> None:
         raise UsageError("web/forbidden", f"{scope.actor.name} may not change the Deployments in {namespace}", hint=hint)
 
 
-async def require_application_rights(scope: Scope, mend: Mend) -> None:
+async def require_application_rights(scope: Scope, fix: Mend) -> None:
     """Check a member's permissions before `sloth approve` runs the plan with this machine's permissions. Raises SlothError."""
-    for request in (read_request(each) for each in mend.changes if isinstance(each, RunOperation)):
+    for request in (read_request(each) for each in fix.changes if isinstance(each, RunOperation)):
         await require_operation_right(scope, request)
 
 

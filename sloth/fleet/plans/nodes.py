@@ -66,8 +66,8 @@ async def describe_maintenance(client: AsyncClient, verb: str, values: Values) -
 
 async def _find_pending(client: AsyncClient, outages: Outages) -> list[str]:
     pending = Pending()
-    for look in range(LOOKS if outages.evicted or outages.unknown else 0):
-        await asyncio.sleep(PAUSE if look else 0)
+    for attempt in range(LOOKS if outages.evicted or outages.unknown else 0):
+        await asyncio.sleep(PAUSE if attempt else 0)
         try:
             pending, is_settled = judge_pending(await client.list("pods", "*", fields=UNSCHEDULED), outages)
         except (ApiError, ConnectError) as error:  # the drain itself is done

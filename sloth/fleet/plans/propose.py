@@ -38,34 +38,34 @@ MOST_CHANGES, LARGEST = 50, 1 << 20  # bytes
 _LONGEST_TITLE = 200
 
 
-async def propose(scope: Scope, mend: Mend, *, via: str = "assistant", by_model: bool = False) -> Plan:
+async def propose(scope: Scope, fix: Mend, *, via: str = "assistant", by_model: bool = False) -> Plan:
     """Plan a fix, and store the plan for the user. Raises SlothError (`assistant/no-change` if nothing changes), ManyErrors.
 
     `by_model`: a model wrote the values, so the plan is all that the user knows of them.
     """
-    plan, _ = await make_plan(scope, mend, via=via, by_model=by_model)
+    plan, _ = await make_plan(scope, fix, via=via, by_model=by_model)
     return plan
 
 
 async def make_plan(
-    scope: Scope, mend: Mend, *, via: str, by_model: bool = False, queue: Queue = "proposals"
+    scope: Scope, fix: Mend, *, via: str, by_model: bool = False, queue: Queue = "proposals"
 ) -> tuple[Plan, list[Part]]:
     """Do what `propose` does, in any queue, and return the plan's parts too."""
-    if len(mend.changes) > MOST_CHANGES or len(encode_changes(mend.changes)) > LARGEST:
+    if len(fix.changes) > MOST_CHANGES or len(encode_changes(fix.changes)) > LARGEST:
         raise refuse_change(f"a plan holds at most {MOST_CHANGES} changes and {LARGEST >> 20} MiB")
-    if queue != "buttons" and any(map(needs_typed_name, mend.changes)):
+    if queue != "buttons" and any(map(needs_typed_name, fix.changes)):
         raise refuse_change("only a person can restore data", "use the tab Data of the application, or `sloth volumes restore`")
-    mend = await widen_to_application(scope, mend)
-    subjects = [_find_subject(scope, each) for each in mend.changes]
+    fix = await widen_to_application(scope, fix)
+    subjects = [_find_subject(scope, each) for each in fix.changes]
     await require_rights(scope, subjects)
     if any(subjects) and not all(subjects) and not scope.actor.is_owner:  # its process has this machine's rights
         raise refuse_change("changes of objects and operations of sloth need separate plans")
-    changes = [await _pin(scope, each) for each in mend.changes]
+    changes = [await _pin(scope, each) for each in fix.changes]
     with TemporaryDirectory(prefix="sloth-plan-") as scratch:
         tried = [(each, await try_change(scope, each, Path(scratch))) for each in changes]
     changes, parts = [change for change, part in tried if part.lines], [part for _, part in tried if part.lines]
     if not parts:
-        raise UsageError("assistant/no-change", f"nothing would change: {clean(mend.title)}", hint="sloth ask help")
+        raise UsageError("assistant/no-change", f"nothing would change: {clean(fix.title)}", hint="sloth ask help")
     _refuse_overlap(parts)
     risks = [risk for part in parts for risk in part.risks]
     steps = [step for part in parts for step in part.steps]
@@ -77,7 +77,7 @@ async def make_plan(
     plan = Plan(
         digest="",
         cluster=clean(scope.cluster.name),
-        title=clean(mend.title)[:_LONGEST_TITLE],
+        title=clean(fix.title)[:_LONGEST_TITLE],
         lines=tuple(clean(line) for part in parts for line in part.lines),
         risks=tuple(dict.fromkeys(map(clean, risks))),
         price=", ".join(part.price for part in parts if part.price),

@@ -118,8 +118,8 @@ def _digest_spec(loaded: Loaded | None) -> str:
 
 
 def _build_command(source: Source, words: Sequence[str], **fields: Any) -> Command:
-    place = {"files": list(source.place.files), "folder": source.place.folder} if source.place else {}
-    return Command(words=words, basis=source.basis, **{"again": words, **place, **fields})
+    spec_paths = {"files": list(source.place.files), "folder": source.place.folder} if source.place else {}
+    return Command(words=words, basis=source.basis, **{"again": words, **spec_paths, **fields})
 
 
 def _build_overlay(after: Loaded, values: Mapping[str, Any]) -> dict[str, Any]:

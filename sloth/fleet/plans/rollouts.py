@@ -23,8 +23,8 @@ async def build_patch(scope: Scope, verb: str, values: Values) -> PatchObject:
         patch = build_restart(datetime.now(UTC))
     else:
         patch = await build_rollback(scope.client, item, int(values.to))
-    place = {"kind": resource.full_name, "name": values.name, "namespace": item["metadata"]["namespace"]}
-    return PatchObject(**place, patch=patch, how="merge")
+    target = {"kind": resource.full_name, "name": values.name, "namespace": item["metadata"]["namespace"]}
+    return PatchObject(**target, patch=patch, how="merge")
 
 
 def build_restart(at: datetime) -> Object:

@@ -41,24 +41,24 @@ class HiddenText:
                 raise self._refuse(f"{mask} was copied, or is not of this file")
         if not NUMBERED_MASK.search(typed):
             return typed
-        restored, places = self._fill(typed)
+        restored, spans = self._fill(typed)
         if not self._keeps_values(typed_values, restored):
             raise self._refuse("a placeholder was moved to another field, or the value around it was changed")
         hidden = _find_spans(restored, self.file, self.elsewhere)
-        for mask, (start, end) in places.items():
+        for mask, (start, end) in spans.items():
             if not any(first <= start and end <= last for first, last in hidden):
                 raise self._refuse(f"after this edit, {mask} would not be recognized as a secret")
         return restored
 
     def _fill(self, text: str) -> tuple[str, dict[str, Span]]:
         """Replace the placeholders by their secrets. Return the text, and the span of each secret."""
-        places = {}
+        spans = {}
         shift = 0
         for found in NUMBERED_MASK.finditer(text):
             length = len(self.parts[found[0]])
-            places[found[0]] = (found.start() + shift, found.start() + shift + length)
+            spans[found[0]] = (found.start() + shift, found.start() + shift + length)
             shift += length - len(found[0])
-        return NUMBERED_MASK.sub(lambda found: self.parts[found[0]], text), places
+        return NUMBERED_MASK.sub(lambda found: self.parts[found[0]], text), spans
 
     def _keeps_values(self, typed: Mapping[Path, Any], restored: str) -> bool:
         """Return whether the restored text has the typed values. Other quotes or indentation could change a secret's value."""

@@ -64,8 +64,8 @@ class ApplicationObserver:
         """Observe applications and standalone databases, given with their namespaces. Raises SlothError if a list fails."""
         namespaces, ingresses = read_namespaces(self._client, entries)
         self._now = int(self._client.transport.read_clock()) if self._given_now is None else self._given_now
-        found = {name: namespaces[place] for name, place in entries.items()}
-        sites = {name: site for name, place in entries.items() if (site := _find_site(name, place, found[name]))}
+        found = {name: namespaces[namespace] for name, namespace in entries.items()}
+        sites = {name: site for name, namespace in entries.items() if (site := _find_site(name, namespace, found[name]))}
         classes = {_get_class(ingress) for ingress, _ in sites.values()}
         self._pods = {name: list_ingress_pods(self._client, name) for name in classes}
         requested = {name for name, (ingress, _) in sites.items() if self._pods[_get_class(ingress)]}
@@ -79,25 +79,25 @@ class ApplicationObserver:
         finally:
             WIDTH.reset(width)
         observations = {}
-        for name, place in entries.items():
+        for name, namespace in entries.items():
             site, error = described.get(name, (None, ""))
             seconds = find_second_ingresses(sites[name][0], ingresses) if name in sites else ()
-            seen = self._describe(name, place, found[name])
+            seen = self._describe(name, namespace, found[name])
             observations[name] = replace(seen, site=site, error=error, second_ingresses=seconds, faults=faults[name])
         return observations
 
-    def _describe(self, name: str, place: str, namespace: Namespace) -> Observation:
+    def _describe(self, name: str, namespace_name: str, namespace: Namespace) -> Observation:
         """Build an entry's observation from the listed objects alone."""
         objects = namespace.select(name)
         own = select_workloads(objects)
-        database = Part("StatefulSet", place, name_used_database(own))
+        database = Part("StatefulSet", namespace_name, name_used_database(own))
         if database in namespace.objects and database not in objects:
             own.append(namespace.objects[database])
-        stored, site = namespace.journals.get(name, {}), objects.get(Part("Deployment", place, name))
+        stored, site = namespace.journals.get(name, {}), objects.get(Part("Deployment", namespace_name, name))
         journal, observer = parse_journal(stored), PartObserver(self._client, self._now, jobs=namespace.jobs)
-        claims = [f"{place}/{about.name}" for about in objects if about.kind == "PersistentVolumeClaim"]
+        claims = [f"{namespace_name}/{about.name}" for about in objects if about.kind == "PersistentVolumeClaim"]
         return Observation(
-            namespace=place,
+            namespace=namespace_name,
             image=find_serving_image(site, journal, namespace.pods) if site else "",
             unfinished_image=journal.unfinished,
             is_deploying=bool(journal.unfinished and journal.holder) and self._is_renewed(stored),
@@ -274,10 +274,10 @@ class ApplicationObserver:
         return expires == visit.certificate.expires and self._now < min(expires, renewal + _RENEWAL_SECONDS)
 
 
-def _find_site(name: str, place: str, namespace: Namespace) -> tuple[Object, Object] | None:
+def _find_site(name: str, namespace_name: str, namespace: Namespace) -> tuple[Object, Object] | None:
     """Return the Ingress and the Deployment of an application with a domain, if both exist."""
     objects = namespace.select(name)
-    ingress, deployment = (objects.get(Part(kind, place, name)) for kind in ("Ingress", "Deployment"))
+    ingress, deployment = (objects.get(Part(kind, namespace_name, name)) for kind in ("Ingress", "Deployment"))
     return (ingress, deployment) if ingress and deployment and _list_domains(ingress) else None
 
 

@@ -99,18 +99,18 @@ class Tally:
 
     def find_rare(self, odd: Collection[DatedLine]) -> set[DatedLine]:
         """Return the errors and warnings in `odd` that are rare compared with the successful work."""
-        places = [at for at, line in enumerate(self.log) if line in odd]
+        positions = [at for at, line in enumerate(self.log) if line in odd]
         refusals = [at for at in self._client_errors if self._age(at) < 5 * _MINUTE and not self._is_detail(at)]
-        rare = self._client_errors.intersection(places) if len(refusals) <= 2 * _OFTEN else set()
-        places = [at for at in places if at not in rare]
-        if places and self._is_outweighed(places):
+        rare = self._client_errors.intersection(positions) if len(refusals) <= 2 * _OFTEN else set()
+        positions = [at for at in positions if at not in rare]
+        if positions and self._is_outweighed(positions):
             # A full disk or a wrong password does not go away, however much else works.
-            known = [at for at in places if self.log[at].text in self.errors and name_error(self.log[at].text)]
+            known = [at for at in positions if self.log[at].text in self.errors and name_error(self.log[at].text)]
             known = [at for at in known if at not in self.requests]
-            rare |= set(places) - set(known if len(known) >= _FEW else ())
+            rare |= set(positions) - set(known if len(known) >= _FEW else ())
         return {self.log[at] for at in rare}
 
-    def _is_outweighed(self, places: Sequence[int]) -> bool:
+    def _is_outweighed(self, positions: Sequence[int]) -> bool:
         if self._answers:
             window = self._answers[-_WINDOW:]
             since = _list_since_failure(window)
@@ -122,12 +122,12 @@ class Tally:
         else:  # ordinary lines prove less than good answers
             work = self._list_work()
             allowed = _RARE_SHARE * len(work)
-        if allowed < 1 or (places[-1] > work[-1] and self._age(work[-1]) > _MINUTE):  # it may hang since its error
+        if allowed < 1 or (positions[-1] > work[-1] and self._age(work[-1]) > _MINUTE):  # it may hang since its error
             return False
-        errors = [at for at in places if self.log[at].text in self.errors or at in self.requests]
+        errors = [at for at in positions if self.log[at].text in self.errors or at in self.requests]
         counted = [at for at in errors if at > work[0] or not self._answers]
         incidents = {bisect(work, at) for at in counted}  # one incident may have many lines
-        is_rising = len(self._find_commonest([at for at in places if at > work[-_ENOUGH]])) >= _FEW
+        is_rising = len(self._find_commonest([at for at in positions if at > work[-_ENOUGH]])) >= _FEW
         return len(self._find_commonest(counted)) <= allowed and len(incidents) <= 2 * allowed and not is_rising
 
     def _list_work(self) -> list[int]:
@@ -261,9 +261,9 @@ class Tally:
         """Tell whether the program itself marks a line as an error, by its level or a stack trace."""
         return self.log[at].text in self._exceptions or has_error_level(self.log[at].text)
 
-    def _find_commonest(self, places: Sequence[int]) -> list[int]:
+    def _find_commonest(self, positions: Sequence[int]) -> list[int]:
         alike = defaultdict(list)
-        for at in places:
+        for at in positions:
             alike[find_shape(self.log[at].text)].append(at)
         return max(alike.values(), key=len, default=[])
 

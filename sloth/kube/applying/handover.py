@@ -207,15 +207,15 @@ def _patch(manager: str, resource: Resource, live: Object, changes: list[Object]
     meta = live["metadata"]
     # A version that is not the stored one any more is a conflict (409), not a damaged patch.
     version = {"op": "replace", "path": "/metadata/resourceVersion", "value": meta["resourceVersion"]}
-    place = meta.get("namespace", "")
+    namespace = meta.get("namespace", "")
     query = (("fieldManager", manager), *((("dryRun", "All"),) if dry_run else ()))
     return Request(
         "PATCH",
-        resource.path(place, meta["name"]),
+        resource.path(namespace, meta["name"]),
         query,
         {"Content-Type": JSON_PATCH},
         dumps([*changes, version]),
-        resource.words("take over", place, meta["name"]),
+        resource.words("take over", namespace, meta["name"]),
     )
 
 

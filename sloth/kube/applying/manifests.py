@@ -155,9 +155,9 @@ def _items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]
     parts = inner.value if inner is not None and inner.id == "sequence" else [None] * len(items)
     head = {"apiVersion": listing.get("apiVersion"), "kind": str(listing["kind"]).removesuffix("List")}
     for item, part in zip(items, parts, strict=True):
-        place = f"{where.rpartition(':')[0]}:{part.start_mark.line + 1}" if part else where
+        position = f"{where.rpartition(':')[0]}:{part.start_mark.line + 1}" if part else where
         bare = isinstance(item, dict) and not item.get("apiVersion") and not item.get("kind") and head["kind"]
-        yield from _objects({**head, **item} if bare else item, place, part)
+        yield from _objects({**head, **item} if bare else item, position, part)
 
 
 def too_large(where: str, why: str = f"the manifests have more than {MAX_BYTES >> 20} MiB together") -> UsageError:

@@ -42,10 +42,10 @@ def located(error: ApiError, manifest: Manifest) -> ApiError:
     findings = [(cause.field, redact(_brief(cause))) for cause in error.causes]
     if all(field in ("", "patch") for field, _ in findings):  # the refusal of a patch names the fields only in its text
         findings = [(one or two, "unknown field") for one, two in dict.fromkeys(_UNKNOWN.findall(error.detail))] or findings
-    places = [(manifest.place(steps(field)), field, problem) for field, problem in findings]
-    lines = [f"{place}  {field.lstrip('.')}: {problem}" for place, field, problem in places] or [error.detail]
+    positioned = [(manifest.place(steps(field)), field, problem) for field, problem in findings]
+    lines = [f"{position}  {field.lstrip('.')}: {problem}" for position, field, problem in positioned] or [error.detail]
     hint = error.hint
-    if any(problem == "unknown field" for *_, problem in places):
+    if any(problem == "unknown field" for *_, problem in positioned):
         hint = f"sloth kube validate --filename {manifest.where.rpartition(':')[0]}"
     elif "duplicate entries for key" in error.detail:  # the server answers 500
         hint = "remove one of the two entries from the manifest"
@@ -54,7 +54,7 @@ def located(error: ApiError, manifest: Manifest) -> ApiError:
         error.summary,
         hint=hint,
         detail="\n".join(lines),
-        where=places[0][0] if places else manifest.where,
+        where=positioned[0][0] if positioned else manifest.where,
         status=error.status,
         reason=error.reason,
         causes=error.causes,
@@ -101,10 +101,10 @@ def immutable(
     """Build the error for immutable fields, with the differing values and what `--recreate` would interrupt and destroy."""
     kind = str(manifest.object["kind"])
     lines = []
-    places = []
+    cause_lines = []
     for cause in causes:
-        places.append(f"{manifest.place(steps(cause.field))}  {cause.field}: {_brief(cause)}")
-        lines.append(places[-1])
+        cause_lines.append(f"{manifest.place(steps(cause.field))}  {cause.field}: {_brief(cause)}")
+        lines.append(cause_lines[-1])
         lines += [
             f"    {each.path}: {each.redact().before or '-'} → {each.redact().after}"
             for each in difference(live, manifest.object)
@@ -126,7 +126,7 @@ def immutable(
         hint="keep the old value, or use --recreate" if is_harmless else "keep the old value",
     )
     error.can_recreate = is_harmless
-    error.detail_without_values = "\n".join(dict.fromkeys([*places, outlook, *claims]))
+    error.detail_without_values = "\n".join(dict.fromkeys([*cause_lines, outlook, *claims]))
     return error
 
 

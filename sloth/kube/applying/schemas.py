@@ -95,8 +95,8 @@ def kinds_of(schemas: dict[str, Any]) -> Schemas:
     found: Schemas = {}
     for each in schemas.values():
         for kind in each.get("x-kubernetes-group-version-kind") or ():
-            place = f"{kind['group']}/{kind['version']}" if kind.get("group") else kind["version"]
-            found[f"{place}/{kind['kind']}"] = Schema(each, schemas)
+            api_version = f"{kind['group']}/{kind['version']}" if kind.get("group") else kind["version"]
+            found[f"{api_version}/{kind['kind']}"] = Schema(each, schemas)
     return found
 
 

@@ -57,9 +57,9 @@ def after_switch(result: Object, live: Object, item: Object) -> Object:
     return _copy_parts(result, item, [steps for steps, _ in _switches(live, item)])
 
 
-def _copy_parts(target: Object, source: Object, places: list[Steps]) -> Object:
-    found = deepcopy(target) if places else target
-    for steps in places:
+def _copy_parts(target: Object, source: Object, paths: list[Steps]) -> Object:
+    found = deepcopy(target) if paths else target
+    for steps in paths:
         part = value_at(found, steps)
         part.clear()
         part.update(deepcopy(value_at(source, steps)))

@@ -100,19 +100,19 @@ def _join_results(lines: Iterable[dict[str, Any]]) -> Iterator[Call]:
     queue: OrderedDict[int, Call | None] = OrderedDict()  # None keeps the place of a call whose beginning is still unread
     ends: dict[str, tuple[int, dict[str, Any]]] = {}
     begun: set[str] = set()
-    for place, line in enumerate(lines):
+    for position, line in enumerate(lines):
         event, name = line.get("event"), str(line.get("id"))
         if event == "call":
-            queue[place] = Call(_get_number(line), line)
+            queue[position] = Call(_get_number(line), line)
         elif event == "end":
-            queue[place], ends[name] = None, (place, line)
+            queue[position], ends[name] = None, (position, line)
         elif event == "begin" and name in ends:
             kept, end = ends.pop(name)
             entry = {**line, "result": end.get("result"), "ms": end.get("ms"), "attempts": end.get("attempts")}
-            at, last = (kept, end) if kept in queue else (place, line)
+            at, last = (kept, end) if kept in queue else (position, line)
             queue[at] = Call(_get_number(last), entry)
         elif event == "begin" and name not in begun:  # a command begins a second time when it learns its cluster
-            queue[place] = Call(_get_number(line), {**line, "result": None})
+            queue[position] = Call(_get_number(line), {**line, "result": None})
         if event == "begin":
             begun.add(name)
         while queue and (queue[next(iter(queue))] or len(queue) > _MOST_WAITING):

@@ -81,10 +81,10 @@ def _format_peer(peer: Map) -> str:
     if block := part(peer, "ipBlock"):
         return f"{block['cidr']} except {', '.join(block['except'])}" if block.get("except") else str(block["cidr"])
     pods, namespaces = (selector_text(peer.get(key) or {}) for key in ("podSelector", "namespaceSelector"))
-    place = "this namespace"
+    scope = "this namespace"
     if "namespaceSelector" in peer:
-        place = f"namespaces with {namespaces}" if namespaces else "all namespaces"
-    return f"pods with {pods} in {place}" if pods else f"all pods in {place}"
+        scope = f"namespaces with {namespaces}" if namespaces else "all namespaces"
+    return f"pods with {pods} in {scope}" if pods else f"all pods in {scope}"
 
 
 def _format_policy_port(port: Map) -> str:

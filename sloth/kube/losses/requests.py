@@ -74,15 +74,15 @@ def _judge_custom_creation(request: Request) -> Call[tuple[Loss, ...]]:
     if not text(item, "kind"):
         return ()
     meta = part(item, "metadata")
-    place = {"name": text(meta, "name") or text(meta, "generateName"), "namespace": subject_of(request).namespace}
-    return tuple((yield from find_writers([Write("create", patched(item, {"metadata": place}))])))
+    identity = {"name": text(meta, "name") or text(meta, "generateName"), "namespace": subject_of(request).namespace}
+    return tuple((yield from find_writers([Write("create", patched(item, {"metadata": identity}))])))
 
 
 def describe_unreadable(request: Request) -> Loss:
     """Say that the losses are unknown, because the object of a request cannot be read."""
     subject = subject_of(request)
-    place = "/".join(filter(None, (subject.namespace, subject.name)))
-    text = f"{subject.kind} {place} cannot be read, so what is lost is unknown"
+    qualified_name = "/".join(filter(None, (subject.namespace, subject.name)))
+    text = f"{subject.kind} {qualified_name} cannot be read, so what is lost is unknown"
     return Loss(code="unknown", kind=subject.kind, namespace=subject.namespace, name=subject.name, text=text)
 
 

@@ -32,16 +32,16 @@ class ExecOptions:
         return words + [(name, "true") for name, wanted in flags if wanted]
 
 
-def exec_request(pods: Resource, place: str, name: str, container: str, wanted: ExecOptions) -> Upgrade:
+def exec_request(pods: Resource, namespace: str, name: str, container: str, wanted: ExecOptions) -> Upgrade:
     """The request of an exec or attach."""
     verb = "exec" if wanted.command else "attach"
-    return upgrade(pods.path(place, name, verb), wanted.query(container), PROTOCOLS, pods.words(verb, place, name))
+    return upgrade(pods.path(namespace, name, verb), wanted.query(container), PROTOCOLS, pods.words(verb, namespace, name))
 
 
-def port_request(pods: Resource, place: str, name: str, number: int) -> Upgrade:
+def port_request(pods: Resource, namespace: str, name: str, number: int) -> Upgrade:
     """The request of one connection to a port of a pod."""
-    words = f"{pods.words('port-forward', place, name)}:{number}"
-    return upgrade(pods.path(place, name, "portforward"), [("ports", str(number))], [PROTOCOL], words, again=True)
+    words = f"{pods.words('port-forward', namespace, name)}:{number}"
+    return upgrade(pods.path(namespace, name, "portforward"), [("ports", str(number))], [PROTOCOL], words, again=True)
 
 
 def best(pods: Sequence[Object]) -> Object | None:

@@ -61,10 +61,10 @@ def not_deleted(there: Sequence[tuple[Target, Object]], seconds: float) -> Kuber
         why = f"held by finalizers: {held}" if held else f"it has {grace} s to end" if grace else "it is still there"
         lines.append(f"{each}: {why}")
     first = there[0][0]
-    place = f" --namespace {first.namespace}" if first.namespace else ""
+    namespace_flag = f" --namespace {first.namespace}" if first.namespace else ""
     return KubernetesError(
         "kube/still-there",
         f"{len(there)} objects still exist after {seconds:g} s",
         detail="\n".join(lines),
-        hint=f"sloth kube describe {first.resource.plural} {first.name}{place}",
+        hint=f"sloth kube describe {first.resource.plural} {first.name}{namespace_flag}",
     )

@@ -53,7 +53,7 @@ def triage(pods: Sequence[Object], allow: Allow, orphaned: Collection[str] = (),
 def daemon_sets(pods: Sequence[Object]) -> set[tuple[str, str, str]]:
     """Return the namespace, name and uid of each DaemonSet that owns one of `pods`."""
     owners = [(pod["metadata"]["namespace"], controller(pod) or {}) for pod in pods]
-    return {(place, owner["name"], owner["uid"]) for place, owner in owners if owner.get("kind") == "DaemonSet"}
+    return {(namespace, owner["name"], owner["uid"]) for namespace, owner in owners if owner.get("kind") == "DaemonSet"}
 
 
 def _leave(pod: Object, orphaned: Collection[str]) -> str:

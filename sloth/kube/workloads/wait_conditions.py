@@ -126,17 +126,17 @@ def has_failed(item: Object | None) -> bool:
 def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], until: Until, seconds: float) -> KubernetesError:
     """Return the error for the objects in `left`, which did not meet the condition within `seconds`."""
     lines = []
-    for (resource, place, name), item in left:
-        where = "/".join(part for part in (place, name) if part)
+    for (resource, namespace, name), item in left:
+        where = "/".join(part for part in (namespace, name) if part)
         lines.append(f"{resource.kind} {where}: {'not found' if item is None else _conditions_text(item)}")
-    first, place, name = left[0][0]
+    first, namespace, name = left[0][0]
     what = f"`{until}`" if not callable(until) else "the condition"
     why = "a Job has failed" if any(has_failed(item) for _, item in left) else f"timed out after {seconds:g} s"
     return KubernetesError(
         "kube/not-so",
         f"{why}: {what} is not true for {pluralize(len(left), 'object')}",
         detail="\n".join(lines),
-        hint=f"sloth kube describe {first.plural} {name}{f' --namespace {place}' if place else ''}",
+        hint=f"sloth kube describe {first.plural} {name}{f' --namespace {namespace}' if namespace else ''}",
     )
 
 
@@ -154,10 +154,10 @@ def _why(condition: Object | object) -> str:
 def not_ready(lines: Sequence[str], first: tuple[Resource, str, str], count: int, seconds: float) -> KubernetesError:
     """Return the error for objects that are not ready after `seconds`. 0 means that an object failed before the timeout."""
     resource, namespace, name = first
-    place = f" --namespace {namespace}" if namespace else ""
+    namespace_flag = f" --namespace {namespace}" if namespace else ""
     return KubernetesError(
         "kube/not-healthy",
         f"{f'not ready after {seconds:g} s' if seconds else 'failed or not ready'}: {pluralize(count, 'object')}",
         detail="\n".join(lines),
-        hint=f"sloth kube describe {resource.singular or resource.plural}/{name}{place}",
+        hint=f"sloth kube describe {resource.singular or resource.plural}/{name}{namespace_flag}",
     )

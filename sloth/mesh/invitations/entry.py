@@ -74,8 +74,8 @@ def parse_offers(output: str) -> Offers:
 
 def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: int, entry_now: int) -> list[Step]:
     """Return the steps that make the entry node accept the invited host for `seconds`. `entry_now` is the node's clock."""
-    places = {"INTERFACE": layout.interface, "FOLDER": FOLDER, "MESH_FOLDER": layout.folder, "LOADED": UNIT.loaded}
-    script = TEXTS.text("entry.sh", RANGE=str(RANGE), PORT=str(PORT), BYPASS_TEST=BYPASS_TEST, **places)
+    locations = {"INTERFACE": layout.interface, "FOLDER": FOLDER, "MESH_FOLDER": layout.folder, "LOADED": UNIT.loaded}
+    script = TEXTS.text("entry.sh", RANGE=str(RANGE), PORT=str(PORT), BYPASS_TEST=BYPASS_TEST, **locations)
     folder = f"{FOLDER}/{invitation.number}"
     addresses = f"{invitation.caller_address} {invitation.waiting_address}"
     offer = f"{invitation.key} {entry_now + seconds} {addresses} {invitation.expires}\n"

@@ -109,9 +109,9 @@ class Puller:
     def _schedule_retry(self, attempts: int, start: float) -> float:
         """Return the delay before a retry. Delays leave gaps for new events, as the server delivers due retries first."""
         now = time.monotonic()
-        turn = max(self._next_retry, now)
-        self._next_retry = turn + (now - start) / self._subscription.delivery.concurrency / _RETRY_SHARE
-        return max(_REDELIVERY.backoff(attempts), turn - now)
+        retry_slot = max(self._next_retry, now)
+        self._next_retry = retry_slot + (now - start) / self._subscription.delivery.concurrency / _RETRY_SHARE
+        return max(_REDELIVERY.backoff(attempts), retry_slot - now)
 
     async def _handle(self, delivered: Msg) -> bool:
         """Handle a message, and return whether the stream may delete it."""

@@ -175,8 +175,8 @@ def _decide_prefixes(claimant: Claimant, judge: Callable[[Route], str], table: T
     """Add the prefixes that a service owns to the table. Return the claimant with its remaining routes."""
     granted: list[str] = []
     for route in (each for each in claimant.routes if each.owns):
-        place = (route.hosts, route.path.rstrip("/"))
-        rivals = [each.route for each in table.owned if (each.route.hosts, each.route.path.rstrip("/")) == place]
+        location = (route.hosts, route.path.rstrip("/"))
+        rivals = [each.route for each in table.owned if (each.route.hosts, each.route.path.rstrip("/")) == location]
         if rivals := [each for each in rivals if _are_rivals(route, each)]:
             reason = f"it is an older claim of {rivals[0].service}"
         elif len(granted) == MAX_OWNED:

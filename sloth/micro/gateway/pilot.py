@@ -214,13 +214,13 @@ def _connect() -> AsyncClient:
     return AsyncClient.from_kubeconfig(policy=policy) if os.environ.get("KUBECONFIG") else AsyncClient.in_cluster(policy=policy)
 
 
-async def _serve(options: argparse.Namespace, place: Place) -> None:
+async def _serve(options: argparse.Namespace, layout: Place) -> None:
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
-    async with _connect() as client, open_publisher(place) as publisher:
+    async with _connect() as client, open_publisher(layout) as publisher:
         await publisher.ask("/healthcheck/ok", "POST")  # the pilot before this one may have begun to drain
         namespace = options.namespace or client.connection.namespace
-        pilot = Pilot(client, publisher, settings=options.settings, folder=place.folder, namespace=namespace)
+        pilot = Pilot(client, publisher, settings=options.settings, folder=layout.folder, namespace=namespace)
         async with asyncio.TaskGroup() as tasks:
             running = tasks.create_task(pilot.run())
             await stop.wait()
@@ -247,12 +247,12 @@ def main() -> int:
     parser.add_argument("--drain", type=parse_duration, default=pod.DRAIN_SECONDS, help="time from SIGTERM to the end")
     options = parser.parse_args()
     start_logging("gateway")
-    place = Place(options.folder.resolve(), options.host or _every_address(), options.port, options.status_port)
+    layout = Place(options.folder.resolve(), options.host or _every_address(), options.port, options.status_port)
     try:
         load_settings(options.settings)
-        prepare_folder(place)
+        prepare_folder(layout)
         if not options.init:
-            asyncio.run(_serve(options, place))
+            asyncio.run(_serve(options, layout))
     except SlothError as error:
         _log.error("%s (%s)", error.summary, error.code)
         return error.exit

@@ -35,13 +35,13 @@ _CA_BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bund
 _EMPTY = b'{"resources":[]}'
 
 
-def prepare_folder(place: Place) -> None:
+def prepare_folder(layout: Place) -> None:
     """Write the files that Envoy needs to start. Files that an earlier pilot process published are kept."""
-    place.folder.mkdir(parents=True, exist_ok=True)
-    replace_file(place.folder / BOOTSTRAP, msgspec.json.encode(listeners.bootstrap(place)))
+    layout.folder.mkdir(parents=True, exist_ok=True)
+    replace_file(layout.folder / BOOTSTRAP, msgspec.json.encode(listeners.bootstrap(layout)))
     for name in (common.CLUSTERS, common.LISTENERS):
-        if not (place.folder / name).exists():
-            replace_file(place.folder / name, _EMPTY)
+        if not (layout.folder / name).exists():
+            replace_file(layout.folder / name, _EMPTY)
 
 
 def replace_file(path: Path, content: bytes) -> None:
@@ -94,11 +94,11 @@ class Publisher:
             self._services[service, versions] = clusters.service_cluster(service, addresses, settings.breaker, versions)
 
     async def _write_clusters(self, settings: GatewaySettings) -> None:
-        place, own = self._place, clusters.own_clusters(self._place, settings)
-        if any("transport_socket" in each for each in own) and not (place.folder / common.TRUSTED_CAS).exists():
-            replace_file(place.folder / common.TRUSTED_CAS, _trusted_cas())
+        layout, own = self._place, clusters.own_clusters(self._place, settings)
+        if any("transport_socket" in each for each in own) and not (layout.folder / common.TRUSTED_CAS).exists():
+            replace_file(layout.folder / common.TRUSTED_CAS, _trusted_cas())
         if self.is_ready:
-            own.append(clusters.socket_cluster(common.READY_CLUSTER, place.admin_socket))
+            own.append(clusters.socket_cluster(common.READY_CLUSTER, layout.admin_socket))
         await self._write(common.CLUSTERS, [*own, *(self._services[name] for name in sorted(self._services))])
 
     async def _write_routes(self, table: Table, settings: GatewaySettings) -> None:
@@ -151,13 +151,13 @@ class Publisher:
 
 
 @asynccontextmanager
-async def open_publisher(place: Place) -> AsyncIterator[Publisher]:
+async def open_publisher(layout: Place) -> AsyncIterator[Publisher]:
     """Prepare the directory and yield a Publisher, serving the response cache during the block."""
-    prepare_folder(place)
-    connector, timeout = aiohttp.UnixConnector(place.admin_socket), aiohttp.ClientTimeout(_LOAD_SECONDS)
+    prepare_folder(layout)
+    connector, timeout = aiohttp.UnixConnector(layout.admin_socket), aiohttp.ClientTimeout(_LOAD_SECONDS)
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as admin:
-        publisher = Publisher(place, admin)
-        async with serve_cache(publisher.cache, place.cache_socket):
+        publisher = Publisher(layout, admin)
+        async with serve_cache(publisher.cache, layout.cache_socket):
             yield publisher
 
 

@@ -17,8 +17,8 @@ _HANDLED = "sloth_events_handled_total{"
 
 def read_page(host: str, port: int, path: str) -> str:
     """Return the body of an HTTP GET request that bypasses any proxy. Raises OSError or HTTPException."""
-    place = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{place}{path}", timeout=10) as response:
+    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}{path}", timeout=10) as response:
         return str(response.read().decode())
 
 

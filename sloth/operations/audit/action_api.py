@@ -112,7 +112,7 @@ def _describe_gaps(unread: list[NodeLog], total: int) -> SlothError | None:
 
 
 def _row(event: Event) -> list[str]:
-    place = "/".join(str(event[part]) for part in ("namespace", "name") if event[part])
+    object_name = "/".join(str(event[part]) for part in ("namespace", "name") if event[part])
     subresource = f" ({event['subresource']})" if event["subresource"] else ""
     cells = [
         event["at"][:19].replace("T", " "),
@@ -121,7 +121,7 @@ def _row(event: Event) -> list[str]:
         # The last one is the connection's own; a client can put others before it with X-Forwarded-For.
         event["sources"][-1] if event["sources"] else "-",
         f"{event['verb']}{' (dry run)' if _is_dry_run(event) else ''}",
-        f"{event['kind']} {place}{subresource}".strip() or event["uri"],
+        f"{event['kind']} {object_name}{subresource}".strip() or event["uri"],
         f"{event['code'] or '-'}{_STAGES.get(str(event['stage']), '')}",
         event["author"] or "-",
     ]

@@ -51,11 +51,11 @@ def verify_log(options: Options, anchor: str) -> Outcome:
 
 def _row(entry: dict[str, Any]) -> list[str]:
     result, acting = entry.get("result"), entry.get("as") or {}
-    place = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
+    object_name = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
     subresource = f" ({entry['subresource']})" if entry.get("subresource") else ""
-    thing = f"{entry.get('kind') or entry.get('path')} {place}{subresource}".strip()
+    thing = f"{entry.get('kind') or entry.get('path')} {object_name}{subresource}".strip()
     if entry.get("kind") == "commands.sloth.dev":
-        thing = f"sloth {place}"
+        thing = f"sloth {object_name}"
     cells = [
         str(entry.get("at", ""))[:19].replace("T", " "),
         str(entry.get("by", "")),

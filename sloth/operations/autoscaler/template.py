@@ -48,14 +48,14 @@ def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalo
 
     A zone is labelled only if the pool has just one.
     """
-    places = cloud.choices(spec, pool, "location")
+    locations = cloud.choices(spec, pool, "location")
     zones = cloud.kubernetes.get("locationLabels", "").split()
-    labels = {"sloth.dev/provider": cloud.name, **(dict.fromkeys(zones, places[0]) if len(places) == 1 else {})}
+    labels = {"sloth.dev/provider": cloud.name, **(dict.fromkeys(zones, locations[0]) if len(locations) == 1 else {})}
     if catalogue is None:
         return Size(name=""), labels
     known = [name for name in cloud.choices(spec, pool, "size") if name in (catalogue.sizes or ())]
     # Without a template, cluster-autoscaler would never ask for a sold-out size, and nobody would learn why.
-    known.sort(key=lambda name: not any(is_offered(catalogue, name, place) for place in places))
+    known.sort(key=lambda name: not any(is_offered(catalogue, name, location) for location in locations))
     return size_of(catalogue, known[0]) if known else Size(name=""), labels
 
 

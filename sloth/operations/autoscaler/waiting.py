@@ -31,10 +31,10 @@ def require_finished(spec: ClusterSpec, record: Record) -> None:
         pass_gate(spec, record, STRICT)  # a node that joins meanwhile would be left behind
     except SlothError as error:
         raise StateError("autoscaler/waiting", error.summary, hint=error.hint) from None
-    if not (goal := record.goal):
+    if not (pending := record.goal):
         return
-    if goal.replace or goal.spares or any(node.successors for node in record.nodes.values()) or _has_shared_edits(record):
-        raise StateError("autoscaler/waiting", f"{goal.title} is not finished", hint="sloth up")
+    if pending.replace or pending.spares or any(node.successors for node in record.nodes.values()) or _has_shared_edits(record):
+        raise StateError("autoscaler/waiting", f"{pending.title} is not finished", hint="sloth up")
 
 
 def _has_shared_edits(record: Record) -> bool:

@@ -40,18 +40,20 @@ def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
 
 def _find_danger(cluster: Cluster) -> str:
     """Return why the unreachable members could serve data other than the restored data, or "" if they cannot."""
-    silent, record = cluster.silent_servers, cluster.record
-    if not silent:
+    unreachable, record = cluster.silent_servers, cluster.record
+    if not unreachable:
         return ""
     servers = [lease.name for lease in record.leases if lease.role == "control-plane"]
     members = [name for name in servers if record.node(name).joined]
-    with_earlier = [name for name in servers if name in silent or (name in cluster.silent and missed.is_shut_out(record, name))]
-    if len(silent) > len(members) // 2 or len(with_earlier) > len(servers) // 2:
+    with_earlier = [
+        name for name in servers if name in unreachable or (name in cluster.silent and missed.is_shut_out(record, name))
+    ]
+    if len(unreachable) > len(members) // 2 or len(with_earlier) > len(servers) // 2:
         return f"{', '.join(with_earlier)} would have a quorum of their own, and serve the old data when they return"
     if unfinished_restore(record):
-        return f"{', '.join(silent)} may hold the data of the unfinished restore"
+        return f"{', '.join(unreachable)} may hold the data of the unfinished restore"
     if cluster.spec.mesh.kind == "tailscale":
-        return f"sloth cannot shut {', '.join(silent)} out of a tailnet"
+        return f"sloth cannot shut {', '.join(unreachable)} out of a tailnet"
     return ""
 
 

@@ -48,26 +48,26 @@ def create_backup(
     loaded = loaded or known_spec(options)
     flags = flags or VolumeFlags()
     wanted = flags.apply(loaded.spec.backup.volumes)
-    place = place_of(options, loaded.spec)
+    location = place_of(options, loaded.spec)
     with run_context(options, loaded, CREATE_BACKUP) as context, as_one_run(context) as failures:
-        place.names()  # one that does not answer is told before a node works for it
-        require_mounted(place, loaded.spec.name, context.record)
-        publish_lineage(place, context.record, context.warn)  # first, since it must not depend on the nodes
+        location.names()  # one that does not answer is told before a node works for it
+        require_mounted(location, loaded.spec.name, context.record)
+        publish_lineage(location, context.record, context.warn)  # first, since it must not depend on the nodes
         before = context.record
-        stored = _store(context, place, wanted if volumes else None, flags)
-        row = _judge(context, place, stored.manifest)
-        failures.extend([*list_failures(stored.manifest), *(damaged(problem, place) for problem in row.damage)])
-        losses = _renew_inventory(context, place, with_keyring(before, keyring(context.record)))
+        stored = _store(context, location, wanted if volumes else None, flags)
+        row = _judge(context, location, stored.manifest)
+        failures.extend([*list_failures(stored.manifest), *(damaged(problem, location) for problem in row.damage)])
+        losses = _renew_inventory(context, location, with_keyring(before, keyring(context.record)))
         # Only a warning, since a key that may just add files makes backups too. At Ceph, a node's files belong to its user.
-        unread = find_unread(place, stored.manifest, place.sizes())
+        unread = find_unread(location, stored.manifest, location.sizes())
         losses += [f"this machine {each.summary}: {each.hint}" for each in unread[:1]]
-        tell_nodes(context, place, stored.cluster.silent)
+        tell_nodes(context, location, stored.cluster.silent)
         seconds = round(context.elapsed, 1)
     manifest = stored.manifest
     data = {
         "cluster": loaded.spec.name,
         "name": manifest.name,
-        "place": place.address,
+        "place": location.address,
         "seconds": seconds,
         **_summarize(asdict(manifest)),
         "volumes": [asdict(copy) for copy in manifest.volumes],
@@ -75,7 +75,7 @@ def create_backup(
         "state": row.state,
     }
     size = format_size(manifest.archive_size + sum(copy.size for copy in manifest.volumes))
-    text = f"{manifest.name}: {size}, {pluralize(len(manifest.volumes), 'PVC')}, at {place.address}"
+    text = f"{manifest.name}: {size}, {pluralize(len(manifest.volumes), 'PVC')}, at {location.address}"
     if options.verbose:
         text += f" (revision {manifest.revision}, {manifest.keys} keys, {seconds} s)"
     warnings = [*stored.warnings, *_list_warnings(context, row, losses)]
@@ -90,17 +90,17 @@ def create_backup(
     )
 
 
-def _renew_inventory(context: RunContext, place: Place, record: Record) -> list[str]:
+def _renew_inventory(context: RunContext, location: Place, record: Record) -> list[str]:
     """Update the inventory, and return warnings about vanished backups.
 
     Errors are ignored, because a key that may only list and add files can still create backups.
     """
     losses: list[str] = []
     with suppress(StateError):
-        inventory = Inventory(place, record, policy_of(context.loaded.spec.backup.keep))
+        inventory = Inventory(location, record, policy_of(context.loaded.spec.backup.keep))
         losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
         inventory.renew()
-        noted = with_inventory_at(context.record, place.address)
+        noted = with_inventory_at(context.record, location.address)
         if inventory.is_sealed and noted != context.record:
             context.record = context.adapters.state.save(noted)
     return losses
@@ -116,34 +116,34 @@ def _list_warnings(context: RunContext, row: Row, losses: Sequence[str]) -> list
     return warnings
 
 
-def _store(context: RunContext, place: Place, wanted: BackupVolumesSpec | None, flags: VolumeFlags) -> Stored:
+def _store(context: RunContext, location: Place, wanted: BackupVolumesSpec | None, flags: VolumeFlags) -> Stored:
     """Store a snapshot with the wanted volumes. A cluster without volumes needs no job, and so no packages on its nodes."""
     if wanted and (flags.chooses or list_required(wanted)):
-        return store_with_volumes(context, place, wanted, flags)
+        return store_with_volumes(context, location, wanted, flags)
     search, made = FindVolumes(context.tools.distribution), CreatedBackup()
     cluster = context.run([*find_server_phases(context.tools), *([search] if wanted else [])], context.cluster(as_recorded=True))
     if wanted and search.may_have_volumes:
-        return store_with_volumes(context, place, wanted, flags)
+        return store_with_volumes(context, location, wanted, flags)
     cluster = run_more(context, cluster, BackupKeys(make_keys), MakeBackup(context.tools.distribution, made))
     if wanted:
-        _mark_complete(context, made, place)
-    return Stored(download_backup(context, cluster, made, place), cluster)
+        _mark_complete(context, made, location)
+    return Stored(download_backup(context, cluster, made, location), cluster)
 
 
-def _mark_complete(context: RunContext, made: CreatedBackup, place: Place) -> None:
+def _mark_complete(context: RunContext, made: CreatedBackup, location: Place) -> None:
     """Note in the manifest that no volume was left out. Otherwise `status` would still judge an older backup with volumes."""
-    sealed_for = check_created(context, made, place).sealed_for
+    sealed_for = check_created(context, made, location).sealed_for
     keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == sealed_for)
     fields = {**json.loads(split(made.manifest).line), "volume_scope": "spec"}
     made.manifest = sign(json.dumps(fields).encode() + b"\n", keys.signing_key)
 
 
-def _judge(context: RunContext, place: Place, manifest: Manifest) -> Row:
+def _judge(context: RunContext, location: Place, manifest: Manifest) -> Row:
     """Assess the new backup by the files that have arrived at the backup location."""
-    files = place.sizes()
-    row = judge(place, manifest, files)
+    files = location.sizes()
+    row = judge(location, manifest, files)
     with suppress(StateError):  # the key may not be allowed to read
-        row = mark_superseded(row, read_lineages(place, manifest.cluster, context.record, files))
+        row = mark_superseded(row, read_lineages(location, manifest.cluster, context.record, files))
     return row
 
 

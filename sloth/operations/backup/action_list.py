@@ -28,18 +28,18 @@ def list_backups(options: Options, *, ranges: bool = False) -> Outcome:
     loaded = known_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     fetch_if_missing(options, spec.name)
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
     now = time.time()
-    found = catalogue(place, spec.name, record)
+    found = catalogue(location, spec.name, record)
     if newer := next((row for row in found if row.has_newer_key), None):
         options.user.warn(newer.problem)
     if ranges:
-        return _list_ranges(place, record, good_copies(found))
+        return _list_ranges(location, record, good_copies(found))
     rows = [row.as_dict(now) for row in found]
-    data = {"cluster": spec.name, "place": place.address, "backups": rows, "has_record": bool(record.revision)}
-    if elsewhere := other_place(record, place.address):
+    data = {"cluster": spec.name, "place": location.address, "backups": rows, "has_record": bool(record.revision)}
+    if elsewhere := other_place(record, location.address):
         data["elsewhere"] = elsewhere  # of an earlier spec, or another machine's own directory
 
     def show(chosen: Options) -> None:
@@ -50,16 +50,18 @@ def list_backups(options: Options, *, ranges: bool = False) -> Outcome:
     return Outcome("Backups", data=data, show=show)
 
 
-def _list_ranges(place: Place, record: Record, copies: Sequence[StoredCopy]) -> Outcome:
+def _list_ranges(location: Place, record: Record, copies: Sequence[StoredCopy]) -> Outcome:
     rows, lines = [], []
     claims, ring = sorted({stored.copy.id for stored in copies if stored.copy.log}), keyring(record)
-    forget_pruned_batches(place, [stored.copy for stored in copies if stored.copy.log])
+    forget_pruned_batches(location, [stored.copy for stored in copies if stored.copy.log])
     with ThreadPoolExecutor(_PARALLEL_LISTINGS) as pool:
-        found = list(pool.map(lambda claim: find_ranges(place, [each for each in copies if each.copy.id == claim], ring), claims))
+        found = list(
+            pool.map(lambda claim: find_ranges(location, [each for each in copies if each.copy.id == claim], ring), claims)
+        )
     for claim, periods in zip(claims, found, strict=True):
         for each in periods:
             start, end = write_moment(each.start), write_moment(each.end)
             rows.append({"claim": claim, "from": start, "to": end, "backup": each.backup, "wal": bool(each.archive)})
             lines.append(f"{claim}  {start} to {end}" if each.archive else f"{claim}  {start} only, with --backup {each.backup}")
-    text = "\n".join(lines) or f"{record.cluster}: no database has a WAL archive at {place.address}"
-    return Outcome("BackupRanges", data={"cluster": record.cluster, "place": place.address, "ranges": rows}, text=text)
+    text = "\n".join(lines) or f"{record.cluster}: no database has a WAL archive at {location.address}"
+    return Outcome("BackupRanges", data={"cluster": record.cluster, "place": location.address, "ranges": rows}, text=text)

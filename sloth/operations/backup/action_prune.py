@@ -53,7 +53,7 @@ def prune_backups(
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
     may_be_outdated = not trust_import and _may_be_outdated(options, loaded)
-    place = place_of(options, spec)
+    location = place_of(options, spec)
     state = state_of(options, spec.name)
     sent = ask_for_sent(options, loaded, load_newest_record(options, loaded))
     record = state.load() or Record(cluster=spec.name)
@@ -62,8 +62,8 @@ def prune_backups(
     if older:  # of a `keep` that only `backup schedule` has applied, the record has just a digest
         is_unknown = any(path.startswith("spec.backup.keep") for path in record.applied_values)
         policy = dict.fromkeys(policy, 0) if is_unknown else agreed_policy(record, policy)
-    inventory = open_inventory(place, record, policy, sent.words)
-    rows, plan = plan_with_reading(options, loaded, place, record, policy, forget=forget, remember=not dry_run)
+    inventory = open_inventory(location, record, policy, sent.words)
+    rows, plan = plan_with_reading(options, loaded, location, record, policy, forget=forget, remember=not dry_run)
     if spare:
         plan = spare_displaced(plan, rows, record, policy, time.time(), forget=forget)
     losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
@@ -77,10 +77,10 @@ def prune_backups(
         question = f"{pluralize(len(plan.going), 'backup')} will be deleted: {listed}. Continue?"
         confirm(options.user, "\n".join([*warnings, question]))
     if not dry_run:
-        carry_out(place, record, inventory, rows, plan, acknowledge=True)
+        carry_out(location, record, inventory, rows, plan, acknowledge=True)
     if not (dry_run or older) and _agree(record, policy, trust_import=trust_import) != record:
         _save_agreement(state, policy, trust_import=trust_import)
-    outcome = describe_pruning(place, spec.name, rows, plan, dry_run=dry_run)
+    outcome = describe_pruning(location, spec.name, rows, plan, dry_run=dry_run)
     noted = "to accept that loss: sloth backup prune" if dry_run else "that loss is recorded, and no longer reported"
     lines = [outcome.text, *warnings, *([noted] if losses else [])]
     if plan.going and is_unconfirmed:
@@ -97,13 +97,13 @@ def _may_be_outdated(options: Options, loaded: Loaded) -> bool:
         return not (context.guard.has_seen_copy and _is_applied(policy_of(loaded.spec.backup.keep), context.record))
 
 
-def open_inventory(place: Place, record: Record, keep: Mapping[str, int], sent: Sequence[str]) -> Inventory:
+def open_inventory(location: Place, record: Record, keep: Mapping[str, int], sent: Sequence[str]) -> Inventory:
     """Read the inventory, and pin the files that nodes have uploaded, before any backup is assessed. Raises StateError."""
     if lacks_private_key(record):
         raise explain_missing_key("prune backups")
-    require_mounted(place, record.cluster, record)
-    inventory = Inventory(place, record, keep, sent)
-    pin_sent(place, sent, keyring(record))
+    require_mounted(location, record.cluster, record)
+    inventory = Inventory(location, record, keep, sent)
+    pin_sent(location, sent, keyring(record))
     return inventory
 
 
@@ -151,12 +151,12 @@ def _save_agreement(state: State, policy: Mapping[str, int], *, trust_import: bo
         state.unlock()
 
 
-def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Pruning, *, dry_run: bool) -> Outcome:
+def describe_pruning(location: Place, cluster: str, rows: Sequence[Row], plan: Pruning, *, dry_run: bool) -> Outcome:
     lost = _list_lost(rows, plan)
     loss = f"the last volume backups of {', '.join(lost)}"
     data = {
         "cluster": cluster,
-        "place": place.address,
+        "place": location.address,
         "deleted": plan.going,
         "kept": plan.kept,
         "dry_run": dry_run,
@@ -166,7 +166,7 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
         "states": {row.name: row.state for row in rows},
     }
     verb = "would be deleted" if dry_run else "deleted"
-    lines = [f"{len(plan.going)} {verb}, {len(plan.kept)} kept at {place.address}"]
+    lines = [f"{len(plan.going)} {verb}, {len(plan.kept)} kept at {location.address}"]
     if dry_run and plan.going:
         lines.append(f"{verb}: {', '.join(plan.going)}")
     if plan.misdated:
@@ -193,7 +193,7 @@ def describe_pruning(place: Place, cluster: str, rows: Sequence[Row], plan: Prun
 def plan_with_reading(
     options: Options,
     loaded: Loaded,
-    place: Place,
+    location: Place,
     record: Record,
     policy: Mapping[str, int],
     *,
@@ -201,13 +201,13 @@ def plan_with_reading(
     remember: bool,
 ) -> tuple[list[Row], Pruning]:
     """Plan the pruning repeatedly until every file that the plan relies on has been read: a size does not show a changed byte."""
-    rows, lineages = read_catalogue(place, record.cluster, record)
-    require_unambiguous(rows, lineages, place)
+    rows, lineages = read_catalogue(location, record.cluster, record)
+    require_unambiguous(rows, lineages, location)
     record = lineages.update(record)
     read: set[str] = set()
     found: dict[str, str] = {}
     while True:
-        plan = plan_pruning(rows, record, policy, time.time(), forget, range_starts=find_range_starts(place, rows))
+        plan = plan_pruning(rows, record, policy, time.time(), forget, range_starts=find_range_starts(location, rows))
         if has_unexported_key(options, record):
             plan = spare_earlier_keys(plan, rows, record)
         unread = [file for file in plan.relied_on if file.name not in read]
@@ -215,21 +215,21 @@ def plan_with_reading(
             return rows, plan
         for file in unread:
             read.add(file.name)
-            problem = find_damage(options, loaded, place, file, record)
+            problem = find_damage(options, loaded, location, file, record)
             if not problem:
                 continue
             found[file.name] = problem
             if remember:
-                note_damage(place, file.name, problem)
-            files = place.sizes()
-            rows = [_judge_again(place, row, file.name, files, found) for row in rows]
+                note_damage(location, file.name, problem)
+            files = location.sizes()
+            rows = [_judge_again(location, row, file.name, files, found) for row in rows]
 
 
-def _judge_again(place: Place, row: Row, damaged: str, files: Mapping[str, int], found: Mapping[str, str]) -> Row:
+def _judge_again(location: Place, row: Row, damaged: str, files: Mapping[str, int], found: Mapping[str, str]) -> Row:
     """Assess a backup again if it contains or relies on the `damaged` file."""
     if row.contents is None or all(file != damaged for file, *_ in list_files(row.contents)):
         return row
-    judged = judge(place, row.contents, files, found, row.unread_files)
+    judged = judge(location, row.contents, files, found, row.unread_files)
     return replace(row, verified=judged.verified, manifest=judged.manifest, problem=judged.problem, copies=judged.copies)
 
 

@@ -88,21 +88,21 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
     loaded = load(options) if survivor else load_newest(options, load(options), name, yes=yes, allow_data_loss=allow_data_loss)
     check_protection(options, loaded, name or survivor)
     _refuse_separate_log(loaded.spec)
-    place = _open_place(options, loaded, is_needed=not survivor)
+    location = _open_place(options, loaded, is_needed=not survivor)
     with run_context(options, loaded, RESTORE) as context:
         under_way = unfinished_restore(context.record)
-        manifest, request = _choose_restore(context, place, name, survivor, under_way)
+        manifest, request = _choose_restore(context, location, name, survivor, under_way)
         going_on = under_way is not None and under_way.id == request.id
-        consent = require_trust(options, place, context.record, manifest, allowed=allow_data_loss) if manifest else Consent()
+        consent = require_trust(options, location, context.record, manifest, allowed=allow_data_loss) if manifest else Consent()
         if request.survivor and not going_on:
             _count(context, request)
-        state, flaws = _describe_state(context, place, manifest, named=bool(name))
+        state, flaws = _describe_state(context, location, manifest, named=bool(name))
         remains = None if under_way or survivor else log_in_to_remains(context)
         is_empty = has_only_empty_machines(remains)
         live = Loss() if under_way or is_empty else find_live_claims(context, manifest)
         api_answers = not (under_way or is_empty or live.error)
         flaws += check_longhorn(context, manifest, has_api=api_answers, allowed=allow_data_loss or going_on)
-        revocations = plan_revocations(context, place, manifest, request, has_api=api_answers)
+        revocations = plan_revocations(context, location, manifest, request, has_api=api_answers)
         flaws += [*revocations.warnings, *_describe_version_change(context, manifest)]
         planned = _plan(context, manifest, request.node)  # its risks are told only before; the result says what has happened
         risks = [*describe_former_nodes(planned), *describe_setbacks(live, manifest, planned)]
@@ -111,13 +111,13 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         _announce(context, request, manifest, flaws, risks, asks=not yes and not going_on)
         if consent.digest and options.dry_run is None:  # before copies are chosen, or anything is encrypted
             context.record = context.adapters.state.save(consent.apply(context.record))
-        volumes = RestoreVolumes(context, place, manifest, request.begun, follows_logs=request.follows_logs)
+        volumes = RestoreVolumes(context, location, manifest, request.begun, follows_logs=request.follows_logs)
         search = _search_folders(volumes, has_api=going_on or api_answers, allowed=allow_data_loss)  # a resumed one has looked
         if options.dry_run is not None:
-            _rehearse(context, place, manifest, request, search)
+            _rehearse(context, location, manifest, request, search)
         if not going_on and not survivor:
-            _save_present(context, place)
-        younger = list_younger(place.names(), manifest.cluster, manifest.taken) if manifest else None
+            _save_present(context, location)
+        younger = list_younger(location.names(), manifest.cluster, manifest.taken) if manifest else None
         _record_attempt(context, request, manifest, younger or (), live, undo=revocations)
         with rolled_back_on_failure(context, request):
             cluster = _run_flow(context, request, volumes, search)
@@ -144,10 +144,10 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
 
 
 def _open_place(options: Options, loaded: Loaded, *, is_needed: bool) -> Place:
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     if is_needed:
-        place.names()  # an unreachable location fails before artifacts are fetched or built
-    return place
+        location.names()  # an unreachable location fails before artifacts are fetched or built
+    return location
 
 
 def _announce(
@@ -222,9 +222,11 @@ def _search_folders(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) ->
     return [FindLiveFolders(trails, volumes.manifest.taken, has_api, command, is_dry)]
 
 
-def _rehearse(context: RunContext, place: Place, manifest: Manifest | None, request: Restoring, search: Sequence[Phase]) -> None:
+def _rehearse(
+    context: RunContext, location: Place, manifest: Manifest | None, request: Restoring, search: Sequence[Phase]
+) -> None:
     """Finish a dry run: decrypt the backup, and simulate the phases that come before the restore."""
-    with open_backup(context, place, manifest) if manifest else nullcontext() as found:
+    with open_backup(context, location, manifest) if manifest else nullcontext() as found:
         if _version(context, manifest) != context.record.kubernetes_version:  # a dry run fetches nothing
             end_dry_run(context.options, f"{request.name} can be read. The nodes were not checked: they get another version.")
         backup = replace(found, encryption=secret_keys(found, context.tools.distribution)) if found else None
@@ -294,11 +296,11 @@ def _save_proof(
     return proof
 
 
-def _describe_state(context: RunContext, place: Place, manifest: Manifest | None, *, named: bool) -> tuple[str, list[str]]:
+def _describe_state(context: RunContext, location: Place, manifest: Manifest | None, *, named: bool) -> tuple[str, list[str]]:
     """Return the backup's state, and sentences about its flaws and about newer backups that cannot be used."""
     if manifest is None:
         return "", []
-    rows = search_catalogue(place, manifest.cluster, context.record, named=manifest.name).read_all()
+    rows = search_catalogue(location, manifest.cluster, context.record, named=manifest.name).read_all()
     chosen = next(row for row in rows if row.name == manifest.name)
     passed_over = [row for row in rows if row.taken > chosen.taken and row.problem and not named]
     flaws = [f"{row.name} is {row.shown_state}: {'; '.join(row.reasons)}" for row in (*passed_over, chosen) if row.reasons]
@@ -324,7 +326,7 @@ def _plan(context: RunContext, manifest: Manifest | None, holder: str = "") -> C
 
 
 def _choose_restore(
-    context: RunContext, place: Place, name: str, survivor: str, under_way: Restoring | None
+    context: RunContext, location: Place, name: str, survivor: str, under_way: Restoring | None
 ) -> tuple[Manifest | None, Restoring]:
     """Choose the backup and target node; resume an unfinished restore."""
     cluster = _plan(context, None, survivor)
@@ -344,13 +346,13 @@ def _choose_restore(
             return None, under_way
         return None, Restoring(name=survivor, begun=int(time.time()), node=survivor, survivor=True)
     if under_way and not under_way.survivor and name in ("", under_way.name):
-        return choose(place, cluster.spec.name, context.record, under_way.name), under_way
-    manifest = choose(place, cluster.spec.name, context.record, name, certain=True)
+        return choose(location, cluster.spec.name, context.record, under_way.name), under_way
+    manifest = choose(location, cluster.spec.name, context.record, name, certain=True)
     tried = "" if name else tried_instead(context.record, manifest.name)
-    if tried and tried in backups_in(place.names(), cluster.spec.name):
+    if tried and tried in backups_in(location.names(), cluster.spec.name):
         # The newest one has the data that the failed restore was meant to replace
         context.options.user.notify(f"repeating the failed restore of {tried}; the newest backup is {manifest.name}")
-        manifest = choose(place, cluster.spec.name, context.record, tried)
+        manifest = choose(location, cluster.spec.name, context.record, tried)
     check_compatible(manifest, cluster.spec.kubernetes.distribution, _version(context, manifest))
     first = next(lease.name for lease in _plan(context, manifest).plan.leases if lease.role == "control-plane")
     return manifest, Restoring(name=manifest.name, begun=int(time.time()), node=first, follows_logs=not (name or tried))
@@ -413,7 +415,7 @@ def _ask(context: RunContext, request: Restoring, manifest: Manifest | None, fla
     confirm_data_loss(context.options.user, cluster, "\n".join([*flaws, text]))
 
 
-def _save_present(context: RunContext, place: Place) -> None:
+def _save_present(context: RunContext, location: Place) -> None:
     """Back up the current data if it is readable."""
     if not any(known.joined for known in context.record.nodes.values()):
         return
@@ -421,7 +423,7 @@ def _save_present(context: RunContext, place: Place) -> None:
     try:
         pass_gate(context.loaded.spec, context.record, CREATE_BACKUP.gate)
         cluster = context.attempt(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
-        context.options.user.notify(f"the current data is in {download_backup(context, cluster, made, place).name}")
+        context.options.user.notify(f"the current data is in {download_backup(context, cluster, made, location).name}")
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:

@@ -34,13 +34,13 @@ def turn_on_versioning(options: Options) -> Outcome:
     """Enable versioning, so that the bucket keeps the files that nodes overwrite. Raises SlothError."""
     spec = known_spec(options).spec
     refuse_managed(spec, NO_BACKUP)
-    place = place_of(options, spec)
-    enable_versioning(place, state_address(options, spec.name))
+    location = place_of(options, spec)
+    enable_versioning(location, state_address(options, spec.name))
     lines = [
-        f"versioning is on for the whole bucket of {place.address}; `sloth status` knows after the next scheduled backup",
+        f"versioning is on for the whole bucket of {location.address}; `sloth status` knows after the next scheduled backup",
         "deleted and overwritten files take space until a lifecycle rule of the bucket lets their versions expire",
     ]
-    return Outcome("BackupVersioning", data={"cluster": spec.name, "place": place.address}, text="\n".join(lines))
+    return Outcome("BackupVersioning", data={"cluster": spec.name, "place": location.address}, text="\n".join(lines))
 
 
 def schedule_backups(options: Options) -> Outcome:
@@ -51,14 +51,14 @@ def schedule_backups(options: Options) -> Outcome:
     with run_context(options, loaded, _SCHEDULE) as context:
         scope = select_below("spec.backup")
         refuse_outdated(context, scope)
-        place = place_of(options, spec)
+        location = place_of(options, spec)
         if spec.backup.schedule:  # what `up` only warns of is an error here
             require_backups(context.tools.distribution)
         if spec.backup.schedule and spec.backup.to:
-            mark_mounted(place, spec.name, context.record)
+            mark_mounted(location, spec.name, context.record)
             upload_settings(spec)
         cluster = context.run(schedule(context.tools, phase), context.cluster(as_recorded=True))
-        updated = with_place(context.record, place.address) if spec.backup.schedule and spec.backup.to else context.record
+        updated = with_place(context.record, location.address) if spec.backup.schedule and spec.backup.to else context.record
         context.save(with_edits(context, updated, scope, loaded.raw))
     data = {
         "cluster": spec.name,

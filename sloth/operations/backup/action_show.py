@@ -20,10 +20,10 @@ def show_backup(options: Options, name: str) -> Outcome:
     loaded = known_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     fetch_if_missing(options, spec.name)
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
-    row = find_row(place, spec.name, record, name)
+    row = find_row(location, spec.name, record, name)
     copies = [stored.as_dict() for stored in row.copies]
-    data = {"cluster": spec.name, "place": place.address, **row.as_dict(time.time()), "copies": copies}
+    data = {"cluster": spec.name, "place": location.address, **row.as_dict(time.time()), "copies": copies}
     return Outcome("BackupDetails", data=data, show=partial(show_details, data))

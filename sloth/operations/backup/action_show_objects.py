@@ -40,11 +40,11 @@ def show_objects(options: Options, name: str, wanted: Filter, *, show_secrets: b
     """Print objects of the backup with that name, or of the newest. Raises SlothError."""
     loaded = known_spec(options)
     refuse_managed(loaded.spec, NO_BACKUP)
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     with run_context(options, loaded, READ_BACKUP, lock=False, quiet=True) as context:
-        manifest = choose(place, loaded.spec.name, context.record, name)
-        require_trust(options, place, context.record, manifest, allowed=None)
-        with open_reader(context, place, manifest) as reader:
+        manifest = choose(location, loaded.spec.name, context.record, name)
+        require_trust(options, location, context.record, manifest, allowed=None)
+        with open_reader(context, location, manifest) as reader:
             snapshot = reader.open(manifest)
             contents = snapshot.read(_select(snapshot, wanted, manifest.name))
     objects = [without_identity(item) for item in contents.objects]

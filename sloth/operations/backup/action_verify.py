@@ -33,23 +33,23 @@ _DAMAGE = ("backup/damaged", "backup/not-the-same")  # other failures say nothin
 def verify_backup(options: Options, name: str) -> Outcome:
     """Verify every file of one backup, and remember the result beside it. Raises SlothError, ManyErrors."""
     loaded = known_spec(options)
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     with run_context(options, loaded, READ_BACKUP) as context, as_one_run(context):
-        manifest = _choose(context, place, name)
-        require_trust(options, place, context.record, manifest, allowed=None)
-        failures = _check_files(context, place, manifest)
-        tell_nodes(context, place)
+        manifest = _choose(context, location, name)
+        require_trust(options, location, context.record, manifest, allowed=None)
+        failures = _check_files(context, location, manifest)
+        tell_nodes(context, location)
         if failures and any(copy.base or copy.is_base for copy in manifest.volumes):
             forget_bases(context)
         raise_all(f"{manifest.name} is damaged", failures)
-        row = find_row(place, loaded.spec.name, context.record, manifest.name)
+        row = find_row(location, loaded.spec.name, context.record, manifest.name)
         at, seconds = int(time.time()), round(context.elapsed, 1)
-        mark_verified(place, manifest, at, seconds)
+        mark_verified(location, manifest, at, seconds)
         proof = Proof(name=manifest.name, at=at, seconds=seconds)
         context.record = context.adapters.state.save(with_proof(context.record, "verified", proof))
         # The backup itself can be restored without its WAL, so it stays verified.
-        copies = row.copies if name else _list_newest_copies(context, place)
-        archives, errors = verify_wal(context, place, copies, are_newest=not name)
+        copies = row.copies if name else _list_newest_copies(context, location)
+        archives, errors = verify_wal(context, location, copies, are_newest=not name)
         raise_all("WAL archives are damaged", errors)
     data = {
         "cluster": loaded.spec.name,
@@ -67,43 +67,43 @@ def verify_backup(options: Options, name: str) -> Outcome:
     return Outcome("BackupVerified", data=data, text=text, warnings=warnings)
 
 
-def _list_newest_copies(context: RunContext, place: Place) -> list[StoredCopy]:
+def _list_newest_copies(context: RunContext, location: Place) -> list[StoredCopy]:
     """List the newest good backup of each volume: the newest backup of the cluster may have only some of the databases."""
-    if not place.folders():  # it has no WAL archive
+    if not location.folders():  # it has no WAL archive
         return []
-    copies = good_copies(catalogue(place, context.loaded.spec.name, context.record))
+    copies = good_copies(catalogue(location, context.loaded.spec.name, context.record))
     return list({stored.copy.id: stored for stored in reversed(copies)}.values())
 
 
-def _choose(context: RunContext, place: Place, name: str) -> Manifest:
+def _choose(context: RunContext, location: Place, name: str) -> Manifest:
     """Choose a backup as a restore does, but skip no damaged backup: a second `verify` must not succeed with an older backup."""
     cluster = context.loaded.spec.name
-    if name or manifests_in(place.names(), cluster):
-        row = find_row(place, cluster, context.record, name)
+    if name or manifests_in(location.names(), cluster):
+        row = find_row(location, cluster, context.record, name)
         if row.unread_files:
             raise row.unread_files[0].as_error("")
         if row.contents and row.problem:
             return row.contents
         if row.is_replaced:
             name = row.name
-    return choose(place, cluster, context.record, name)
+    return choose(location, cluster, context.record, name)
 
 
-def _check_files(context: RunContext, place: Place, manifest: Manifest) -> list[SlothError]:
+def _check_files(context: RunContext, location: Place, manifest: Manifest) -> list[SlothError]:
     failures: list[SlothError] = []
-    with _noting(place, manifest.name + ARCHIVE, failures):
-        if manifest.name + ARCHIVE not in place.sizes():
-            raise damaged(f"the archive of {manifest.name} was not found", place)
-        with open_backup(context, place, manifest) as backup:
+    with _noting(location, manifest.name + ARCHIVE, failures):
+        if manifest.name + ARCHIVE not in location.sizes():
+            raise damaged(f"the archive of {manifest.name} was not found", location)
+        with open_backup(context, location, manifest) as backup:
             context.run(verify(context.tools, backup), context.cluster(as_recorded=True))
     for copy in (part for each in manifest.volumes for part in each.parts):
-        with _noting(place, copy.file, failures):
-            verify_copy(context, place, copy, key_of(context, manifest))
+        with _noting(location, copy.file, failures):
+            verify_copy(context, location, copy, key_of(context, manifest))
     return failures
 
 
 @contextmanager
-def _noting(place: Place, file: str, failures: list[SlothError]) -> Iterator[None]:
+def _noting(location: Place, file: str, failures: list[SlothError]) -> Iterator[None]:
     """Record whether the block finds `file` damaged. A damage error is added to `failures` instead of being raised."""
     try:
         yield
@@ -111,6 +111,6 @@ def _noting(place: Place, file: str, failures: list[SlothError]) -> Iterator[Non
         if error.code not in _DAMAGE:
             raise
         failures.append(error)
-        note_damage(place, file, error.summary)
+        note_damage(location, file, error.summary)
     else:
-        note_damage(place, file, "")
+        note_damage(location, file, "")

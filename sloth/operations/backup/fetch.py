@@ -31,61 +31,61 @@ if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, place: Place) -> Manifest:
+def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, location: Place) -> Manifest:
     """Copy a backup from a node to the storage: the archive first, its manifest last. Raises SlothError."""
-    download_archive(context, cluster, made, place)
-    return store_manifest(context, made, place)
+    download_archive(context, cluster, made, location)
+    return store_manifest(context, made, location)
 
 
-def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup, place: Place) -> None:
+def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup, location: Place) -> None:
     """Copy a backup's archive from its node to the backup location. The node keeps the archive only until its next backup.
 
     Raises SlothError.
     """
     from sloth.ssh.download import fetch
 
-    manifest = check_created(context, made, place)
+    manifest = check_created(context, made, location)
     with scratch(context) as folder:
-        mark(place)
+        mark(location)
         archive = folder / made.name
         login, size = context.login(cluster.node(made.node), cluster), manifest.archive_size
         with show_transfer(context.adapters.emit, "fetch the snapshot", made.node) as show:
             fetch(login, made.archive, archive, manifest.archive_sha256, report=lambda done: show(done, size))
         with show_transfer(context.adapters.emit, "store the snapshot") as report:
-            place.store(made.name + ARCHIVE, archive, report)
+            location.store(made.name + ARCHIVE, archive, report)
 
 
-def store_manifest(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
+def store_manifest(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
     """Seal and store the manifest, after which the backup exists. Raises SlothError."""
-    manifest = check_created(context, made, place)
+    manifest = check_created(context, made, location)
     keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
     sealed = replace(made, manifest=seal_manifest(made.manifest, made.name, keys))
-    place.write(made.name + MANIFEST, sealed.manifest)
-    return note_stored(context, sealed, place)
+    location.write(made.name + MANIFEST, sealed.manifest)
+    return note_stored(context, sealed, location)
 
 
-def note_stored(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
+def note_stored(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
     """Pin the manifest of a backup that is at the backup location, and record the backup as the latest. Raises SlothError."""
-    manifest = check_created(context, made, place)
-    pin(place, manifest, made.manifest)
+    manifest = check_created(context, made, location)
+    pin(location, manifest, made.manifest)
     context.record = context.adapters.state.save(
         with_place(
-            with_last(context.record, manifest.name, manifest.taken, partial=bool(manifest.volume_problems)), place.address
+            with_last(context.record, manifest.name, manifest.taken, partial=bool(manifest.volume_problems)), location.address
         )
     )
     return manifest
 
 
-def check_created(context: RunContext, made: CreatedBackup, place: Place) -> Manifest:
+def check_created(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
     """Return the manifest if a node of this cluster has signed it. Raises KubernetesError."""
-    return read_trusted_manifest(_Held(made.name, made.manifest, place.address), made.name, keyring(context.record))
+    return read_trusted_manifest(_Held(made.name, made.manifest, location.address), made.name, keyring(context.record))
 
 
 @contextmanager
-def open_backup(context: RunContext, place: Place, manifest: Manifest) -> Iterator[DecryptedBackup]:
+def open_backup(context: RunContext, location: Place, manifest: Manifest) -> Iterator[DecryptedBackup]:
     """Download, verify and decrypt a backup; yields a file that is deleted afterwards. Raises SlothError."""
     file, key, title = manifest.name + ARCHIVE, key_of(context, manifest), f"the archive of {manifest.name}"
-    with decrypted(context, place, file, sha256=manifest.archive_sha256, key=key, title=title) as (plain, digest):
+    with decrypted(context, location, file, sha256=manifest.archive_sha256, key=key, title=title) as (plain, digest):
         yield DecryptedBackup(manifest, str(plain), digest)
 
 

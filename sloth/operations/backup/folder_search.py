@@ -77,7 +77,7 @@ def list_trails(expected: Sequence[VolumeCopy], copies: Sequence[VolumeCopy]) ->
     trails = []
     for claim, copy in {each.claim: each for each in (*copies, *expected) if each.claim}.items():
         own = [each for each in copies if each.claim == claim]
-        sources = [f"{each.file} {turn}" if turn else each.file for each in own for turn in range(_TURNS)]
+        sources = [f"{each.file} {attempt}" if attempt else each.file for each in own for attempt in range(_TURNS)]
         created = {name_volume(claim, source) for source in sources}
         created |= {name_volume(claim, name) for name in (*created, *(each.volume for each in own))}
         names = {str(PurePosixPath(copy.path).with_name(name)) for name in created}

@@ -70,15 +70,15 @@ class BeginLineage:
 
 
 @contextmanager
-def noting_lineage(context: RunContext, place: Place, request: Restoring) -> Iterator[BeginLineage]:
+def noting_lineage(context: RunContext, location: Place, request: Restoring) -> Iterator[BeginLineage]:
     """Yield the phase for a restore, and publish its lineage afterwards, also if a later phase fails. Raises SlothError."""
     record = context.record
     backups: list[Manifest] | None
     try:
-        backups = [row.contents for row in search_catalogue(place, record.cluster, record).read_all() if row.contents]
+        backups = [row.contents for row in search_catalogue(location, record.cluster, record).read_all() if row.contents]
         # A survivor is one of this record's machines, so no restore onto others has led to its data.
         following = next((manifest.lineage for manifest in backups if manifest.name == request.name), "")
-        earlier = read_lineages(place, record.cluster, record, place.names(), following)
+        earlier = read_lineages(location, record.cluster, record, location.names(), following)
     except StateError:
         if not request.survivor:  # which needs no place
             raise
@@ -86,20 +86,20 @@ def noting_lineage(context: RunContext, place: Place, request: Restoring) -> Ite
     try:
         yield BeginLineage(context.tools.distribution, earlier, backups)
     finally:
-        publish_lineage(place, context.adapters.state.load() or record, context.warn)
+        publish_lineage(location, context.adapters.state.load() or record, context.warn)
 
 
-def publish_lineage(place: Place, record: Record, warn: Callable[[str], None]) -> None:
+def publish_lineage(location: Place, record: Record, warn: Callable[[str], None]) -> None:
     """Store the last restore's lineage at the backup location, where older exports of the state find it. A failure only warns."""
     if recorded_lineage(record) is None:
         return
     try:
-        require_mounted(place, record.cluster, record)
-        store_lineage(place, record)
+        require_mounted(location, record.cluster, record)
+        store_lineage(location, record)
     except Interrupted:
         raise
     except SlothError as error:
-        warn(f"only this state knows of the restore, until `sloth backup create` notes it at {place.address}: {error.summary}")
+        warn(f"only this state knows of the restore, until `sloth backup create` notes it at {location.address}: {error.summary}")
 
 
 def _put_key(distribution: Distribution, cluster: Cluster, *, required: bool) -> PhaseRun:

@@ -184,12 +184,12 @@ class FinishRestore:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Update the state. Runs last, when every node is Ready."""
-        goal = Goal(commands=("up",), document=self.document) if self.document else None
+        pending = Goal(commands=("up",), document=self.document) if self.document else None
         restore = unfinished_restore(cluster.record)
         holder = restore.node if restore else ""
 
         def finish(record: Record) -> Record:
-            return replace(with_restoring(hold_addons(cluster, without_goal(record, holder)), None), goal=goal)
+            return replace(with_restoring(hold_addons(cluster, without_goal(record, holder)), None), goal=pending)
 
         return replace(cluster, record=(yield UpdateRecord(change=finish)))
 

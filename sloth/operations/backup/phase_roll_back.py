@@ -98,9 +98,9 @@ class RollBack:
         raise_all(self.title, [failure for name, failure in failures.items() if name in servers])
         _require_running([name for name in servers if name in back.members and name not in untouched], cluster)
         self.notes += [f"{name} was not restarted: {failure}" for name, failure in failures.items()]
-        silent = yield from self._await_api(back, [node for node in members if node.is_control_plane], cluster)
+        api_failures = yield from self._await_api(back, [node for node in members if node.is_control_plane], cluster)
         record = yield UpdateRecord(change=partial(_as_before, back))  # also without an API, so that `recover` may run
-        raise_all(self.title, silent)
+        raise_all(self.title, api_failures)
         return replace(cluster, record=record)
 
     def _ask_holders(self, back: WayBack, cluster: Cluster) -> Generator[Order, Any, WayBack]:

@@ -60,6 +60,6 @@ def ask_for_sent(options: Options, loaded: Loaded, record: Record) -> Sent:
         raise
     except (SlothError, ManyErrors) as error:
         return Sent(problem=f"the nodes could not be asked which backups they have sent: {flat([error])[0].summary}")
-    silent = sorted(servers - set(phase.by_node))
-    problem = f"{name_some(silent)} could not be asked which backups were sent" if silent else ""
+    unreachable = sorted(servers - set(phase.by_node))
+    problem = f"{name_some(unreachable)} could not be asked which backups were sent" if unreachable else ""
     return Sent([word for words in phase.by_node.values() for word in words], problem)

@@ -16,14 +16,14 @@ from sloth.runtime.context import run_context
 from sloth.runtime.volume_copies import check_on_node, key_of
 
 
-def find_damage(options: Options, loaded: Loaded, place: Place, file: pruning.StoredFile, record: Record) -> str:
+def find_damage(options: Options, loaded: Loaded, location: Place, file: pruning.StoredFile, record: Record) -> str:
     """Return what is wrong with a file, or "". Takes no lock. Raises StateError, Interrupted."""
     copy = next((part for each in file.manifest.volumes for part in each.parts if part.file == file.name), None)
-    if copy and copy.size > len(MAGIC) and record.leases and place.head(copy.file, len(MAGIC)) == MAGIC:
+    if copy and copy.size > len(MAGIC) and record.leases and location.head(copy.file, len(MAGIC)) == MAGIC:
         try:
             with run_context(options, loaded, LOOKUP, lock=False, quiet=True) as context:
                 # The caller notes damage, unless it is a dry run.
-                archive = open_copy(context, ReadOnlyPlace(place), copy, key_of(context, file.manifest))
+                archive = open_copy(context, ReadOnlyPlace(location), copy, key_of(context, file.manifest))
                 if check_on_node(context, archive):
                     return ""
         except Interrupted:
@@ -31,4 +31,4 @@ def find_damage(options: Options, loaded: Loaded, place: Place, file: pruning.St
         except SlothError as error:
             if error.code == "backup/damaged":
                 return error.summary
-    return pruning.find_damage(place, file, record)
+    return pruning.find_damage(location, file, record)

@@ -32,35 +32,35 @@ def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False)
     """Delete the backups that the confirmed policy does not keep. Takes the lock only to delete. Raises SlothError."""
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
-    place, state = place_of(options, spec), state_of(options, spec.name)
+    location, state = place_of(options, spec), state_of(options, spec.name)
     sent = ask_for_sent(options, loaded, load_newest_record(options, loaded))
     record = state.load() or Record(cluster=spec.name)
     wanted = policy_of(spec.backup.keep)
     policy = agreed_policy(record, wanted)
-    inventory = open_inventory(place, record, wanted, sent.words)
-    rows, plan = plan_with_reading(options, loaded, place, record, policy, remember=not dry_run)
+    inventory = open_inventory(location, record, wanted, sent.words)
+    rows, plan = plan_with_reading(options, loaded, location, record, policy, remember=not dry_run)
     vanished = inventory.find_vanished()
     troubles = [(row.damage or row.earlier_versions)[0] for row in rows if row.is_replaced]
     troubles += [*inventory.describe_loss(), *filter(None, [sent.problem])]
     if is_imported_keep(record, wanted):
         troubles.append(f"{IMPORTED_KEEP}: sloth backup prune --trust-import")
     if plan.going:
-        _refuse_doubts([*_list_doubts(record, rows, vanished), *troubles], place)
+        _refuse_doubts([*_list_doubts(record, rows, vanished), *troubles], location)
     plan = spare_displaced(plan, rows, record, policy, time.time())
     if plan.going and not dry_run:
         state.lock("backup-prune")
         try:
             present = state.load()
             is_same = present is not None and present.revision == record.revision
-            _refuse_doubts([] if is_same else ["another run has changed the state meanwhile"], place)
-            carry_out(place, record, inventory, rows, plan)
-            if with_inventory_at(record, place.address) != record:
-                state.save(with_inventory_at(record, place.address))
+            _refuse_doubts([] if is_same else ["another run has changed the state meanwhile"], location)
+            carry_out(location, record, inventory, rows, plan)
+            if with_inventory_at(record, location.address) != record:
+                state.save(with_inventory_at(record, location.address))
         finally:
             state.unlock()
     elif not dry_run:
-        carry_out(place, record, inventory, rows, plan)  # only notes what the nodes have uploaded
-    outcome = describe_pruning(place, spec.name, rows, plan, dry_run=dry_run)
+        carry_out(location, record, inventory, rows, plan)  # only notes what the nodes have uploaded
+    outcome = describe_pruning(location, spec.name, rows, plan, dry_run=dry_run)
     warnings = [_LOWERED] if policy != wanted else [] if any(wanted.values()) else [_NO_POLICY]
     warnings += [*describe_vanished(vanished), *troubles]
     return replace(outcome, text="\n".join([outcome.text, *warnings]), warnings=tuple(warnings))
@@ -79,12 +79,12 @@ def _list_doubts(record: Record, rows: Sequence[Row], vanished: Sequence[str]) -
     return doubts
 
 
-def _refuse_doubts(doubts: Sequence[str], place: Place) -> None:
+def _refuse_doubts(doubts: Sequence[str], location: Place) -> None:
     if doubts:
         raise KubernetesError(
             "backup/prune-doubt",
             f"no backup was deleted: {doubts[0]}",
             detail="\n".join(doubts[1:10]),
-            where=place.address,
+            where=location.address,
             hint="sloth backup prune --dry-run",
         )

@@ -69,14 +69,14 @@ _EFFECTS = {
 
 
 def plan_revocations(
-    context: RunContext, place: Place, manifest: Manifest | None, request: Restoring, *, has_api: bool
+    context: RunContext, location: Place, manifest: Manifest | None, request: Restoring, *, has_api: bool
 ) -> Revocations:
     """Find the replaced keys and revoked credentials that the backup would make valid again. Raises StateError."""
     if manifest is None:
         return Revocations()
     if (planned := find_planned(context.record)) and planned.restore == request.id:
         return planned
-    replaced = _find_replaced(context, place, manifest, has_api=has_api)
+    replaced = _find_replaced(context, location, manifest, has_api=has_api)
     warnings = [
         f"{manifest.name} {verb} the replaced {kind}, so the restore ends with `sloth certs rotate --{_ROTATIONS[kind]}`, "
         f"and {_EFFECTS[kind]}"
@@ -110,7 +110,7 @@ def repeat_rotations(options: Options, record: Record) -> list[SlothError]:
     return explain_unreplaced_keys(record)
 
 
-def _find_replaced(context: RunContext, place: Place, manifest: Manifest, *, has_api: bool) -> dict[str, str]:
+def _find_replaced(context: RunContext, location: Place, manifest: Manifest, *, has_api: bool) -> dict[str, str]:
     """Map each kind of replaced key that the backup brings back, or may bring back, to a phrase for the warning."""
     record, distribution = context.record, context.tools.distribution
     files = find_key_files(require_backups(distribution).backup_paths())
@@ -118,13 +118,13 @@ def _find_replaced(context: RunContext, place: Place, manifest: Manifest, *, has
         return {}
     if isinstance(distribution, SealsTokenKeys):
         files[SIGNING_KEY] = distribution.token_keys_path()
-    rotated_at = max(record.rotated_at, read_own_key_file(place, record).rotated_at)
+    rotated_at = max(record.rotated_at, read_own_key_file(location, record).rotated_at)
     present: dict[str, set[str]] = {}
     if rotated_at == record.rotated_at:  # else the state is as outdated as the backup from which it came
         present[AUTHORITIES] = read_trusted_authorities(_find_kubeconfig_before(record))
     if has_api and record.kubeconfig:
         present.update(_read_present(context, files))
-    saved, saved_at = _read_saved(context, place, manifest, files) if rotated_at or any(present.values()) else ({}, 0)
+    saved, saved_at = _read_saved(context, location, manifest, files) if rotated_at or any(present.values()) else ({}, 0)
     replaced = {}
     for kind in dict.fromkeys([AUTHORITIES, *files]):
         is_known = saved.get(kind) and present.get(kind)
@@ -143,12 +143,12 @@ def _find_kubeconfig_before(record: Record) -> Secret | None:
     return back.kubeconfig if back else None
 
 
-def _read_saved(context: RunContext, place: Place, manifest: Manifest, files: Mapping[str, str]) -> tuple[Digests, int]:
+def _read_saved(context: RunContext, location: Place, manifest: Manifest, files: Mapping[str, str]) -> tuple[Digests, int]:
     """Return the backup's keys, and the time of the last rotation that the backup knows."""
     distribution = context.tools.distribution
     unseal = distribution.unseal_token_keys if isinstance(distribution, SealsTokenKeys) else None
     try:
-        with open_backup(context, place, manifest) as backup:
+        with open_backup(context, location, manifest) as backup:
             packed = read_packed(Path(backup.path), manifest.name).get(STATE_FILE)
             # The replica's time comes from the same clock as the state's time. Backups of early releases have no replica.
             known_at = unpack(packed, manifest.name).record.rotated_at if packed else manifest.taken

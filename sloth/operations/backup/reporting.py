@@ -55,13 +55,13 @@ def as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
         journal.finish(outcome)
 
 
-def tell_nodes(context: RunContext, place: Place, silent: Mapping[str, Exception] | None = None) -> None:
+def tell_nodes(context: RunContext, location: Place, unreachable: Mapping[str, Exception] | None = None) -> None:
     """Send the status of the backups to nodes that report to the addon `monitoring`: they cannot read the backup location."""
     if ADDON not in context.record.addons:
         return
     try:
-        text = write_judgement(catalogue(place, context.loaded.spec.name, context.record))
-        cluster = context.cluster(as_recorded=True).with_silent(silent or {})
+        text = write_judgement(catalogue(location, context.loaded.spec.name, context.record))
+        cluster = context.cluster(as_recorded=True).with_silent(unreachable or {})
         context.attempt([*connect_phases(context.tools), _TellNodes(Put(path=JUDGED, content=text, mode=0o600))], cluster)
     except (SlothError, ManyErrors) as error:
         context.warn(f"the metrics of nodes may not show the state of this backup: {flat([error])[0].summary}")

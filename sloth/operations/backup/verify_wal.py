@@ -43,7 +43,7 @@ class _ReadReports:
 
 
 def verify_wal(
-    context: RunContext, place: Place, copies: Sequence[StoredCopy], *, are_newest: bool
+    context: RunContext, location: Place, copies: Sequence[StoredCopy], *, are_newest: bool
 ) -> tuple[list[str], list[KubernetesError]]:
     """Check every WAL batch after the backups `copies`. Return a line per intact archive, and an error per damaged archive."""
     bases = [stored for stored in copies if stored.copy.log]
@@ -54,8 +54,8 @@ def verify_wal(
     lines, errors = [], []
     for base in bases:
         copy = base.copy
-        chain = read_signed_chain(place, base, keyring(context.record))
-        damaged = _find_damaged(context, place, chain.batches, f"read the WAL of {copy.title}")
+        chain = read_signed_chain(location, base, keyring(context.record))
+        damaged = _find_damaged(context, location, chain.batches, f"read the WAL of {copy.title}")
         is_cut = chain.has_gap or nodes.reports.get(copy.claim, Report()).is_ahead_of(copy.log, chain.last)
         is_pruned = not (are_newest or chain.batches) and copy.log_since <= time.time() - RECOVERY_WINDOW
         if damaged:
@@ -72,12 +72,12 @@ def verify_wal(
     return lines, errors
 
 
-def _find_damaged(context: RunContext, place: Place, batches: Sequence[Batch], title: str) -> Batch | None:
+def _find_damaged(context: RunContext, location: Place, batches: Sequence[Batch], title: str) -> Batch | None:
     done, total = 0, sum(batch.size for batch in batches)
     pool = ThreadPoolExecutor(_READERS)
     try:
         with show_transfer(context.adapters.emit, title) as report:
-            for batch, digest in zip(batches, pool.map(partial(_hash_batch, place), batches), strict=True):
+            for batch, digest in zip(batches, pool.map(partial(_hash_batch, location), batches), strict=True):
                 if digest != batch.sha256:
                     return batch
                 done += batch.size
@@ -87,8 +87,8 @@ def _find_damaged(context: RunContext, place: Place, batches: Sequence[Batch], t
     return None
 
 
-def _hash_batch(place: Place, batch: Batch) -> str:
+def _hash_batch(location: Place, batch: Batch) -> str:
     digest = hashlib.sha256()
-    for piece in place.pieces(batch.file):
+    for piece in location.pieces(batch.file):
         digest.update(piece)
     return digest.hexdigest()

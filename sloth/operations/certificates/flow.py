@@ -49,10 +49,10 @@ def service_account_key(tools: Tools) -> list[Phase]:
     return [*_before_restarts(tools), RotateTokenKey(tools.distribution)]
 
 
-def backup_key(tools: Tools, find_place: Callable[[], Place], *, is_spec_applied: bool) -> list[Phase]:
+def backup_key(tools: Tools, find_location: Callable[[], Place], *, is_spec_applied: bool) -> list[Phase]:
     """Return the phases that replace the backup key. The schedule is updated too, unless that would apply a spec change."""
     stamps = [BackupSchedule(tools.distribution, tools.backup_sending)] if is_spec_applied else []
-    return [*inspect_phases(tools), RotateBackupKey(tools.distribution, find_place), *stamps]
+    return [*inspect_phases(tools), RotateBackupKey(tools.distribution, find_location), *stamps]
 
 
 def join_tokens(tools: Tools) -> list[Phase]:

@@ -121,16 +121,16 @@ def _pod(settings: Settings, image: str, taints: Sequence[str]) -> Object:
 
 def follow(client: Client) -> Iterator[State]:
     """Yield the run's state until the suite has ended. Raises SlothError."""
-    silent = 0.0
+    unreachable_for = 0.0
     while True:
         try:
             state = _state(client)
         except (ConnectError, ApiError):
-            silent += _EVERY
-            if silent > stretched(_PATIENCE):
+            unreachable_for += _EVERY
+            if unreachable_for > stretched(_PATIENCE):
                 raise
         else:
-            silent = 0.0
+            unreachable_for = 0.0
             yield state
             if state.exit is not None:
                 return

@@ -86,8 +86,8 @@ class Context:
 
     def which(self, name: str) -> str:
         """Path of a command, "" if not found. Also searches directories for root."""
-        places = os.pathsep.join([os.environ.get("PATH", ""), "/usr/local/sbin", "/usr/sbin", "/sbin"])
-        return shutil.which(name, path=places) or ""
+        search_path = os.pathsep.join([os.environ.get("PATH", ""), "/usr/local/sbin", "/usr/sbin", "/sbin"])
+        return shutil.which(name, path=search_path) or ""
 
     def ask(self, *command: str, timeout: float = 15.0) -> tuple[int, str]:
         """Exit status and output of a read-only command; 127 if not found, 124 after `timeout` s."""

@@ -59,11 +59,11 @@ def data_dir(context: Context) -> Finding:
 
 def disk(context: Context) -> Finding:
     """Check the free disk space for images and the state."""
-    places = [_existing(context.data_dir)]
+    paths = [_existing(context.data_dir)]
     docker = context.path("var/lib/docker")
     if context.local and context.linux:
-        places.append(_existing(docker))
-    free, where = min((shutil.disk_usage(place).free / _GIB, place) for place in places)
+        paths.append(_existing(docker))
+    free, where = min((shutil.disk_usage(path).free / _GIB, path) for path in paths)
     need = _DISK if context.local else 1
     return Finding(
         id="disk",
@@ -108,4 +108,4 @@ def clock(context: Context) -> Finding:
 
 
 def _existing(path: Path) -> Path:
-    return next(place for place in (path, *path.parents) if place.exists())
+    return next(ancestor for ancestor in (path, *path.parents) if ancestor.exists())

@@ -113,8 +113,8 @@ def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool =
         data["dependencies"] = lines
     if pools := describe_pools(view):
         data["autoscaling"] = pools
-    if rounds := describe_rounds(view):
-        data["maintenance"] = asdict(rounds)
+    if maintenance := describe_rounds(view):
+        data["maintenance"] = asdict(maintenance)
     return _Checked(data, report, view)
 
 

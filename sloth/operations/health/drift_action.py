@@ -55,10 +55,10 @@ def find_drift(context: RunContext) -> list[Drifted]:
     leaving = context.rehearsal.leaving = cluster.plan.leaving
     found: list[Drifted] = []
     context.run(phases(context.tools, found.append), cluster)
-    rehearsal = context.rehearsal
-    staying = [change for change in rehearsal.machines if change.node not in leaving.get(change.provider, ())]
-    names = [Drifted(layer="machines", node="", what=step.title) for step in rehearsal.changes if step.phase == NameDrift.title]
-    unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in rehearsal.warnings.get(NameDrift.title, ())]
+    dry_run = context.rehearsal
+    staying = [change for change in dry_run.machines if change.node not in leaving.get(change.provider, ())]
+    names = [Drifted(layer="machines", node="", what=step.title) for step in dry_run.changes if step.phase == NameDrift.title]
+    unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in dry_run.warnings.get(NameDrift.title, ())]
     return [*machine_drift(staying), *names, *unread, *found]
 
 

@@ -90,6 +90,6 @@ def read_samples(options: Options, selection: Selection) -> Samples | None:
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     texts = {name: each.out for name, each in phase.answers.items() if isinstance(each, Result)}
     # Members read these reasons, so they hold no addresses.
-    silent = [lease.name for lease in cluster.record.leases if lease.name not in texts]
-    unread = {name: "no response over SSH" if name in phase.answers else "not running" for name in silent}
+    unreachable = [lease.name for lease in cluster.record.leases if lease.name not in texts]
+    unread = {name: "no response over SSH" if name in phase.answers else "not running" for name in unreachable}
     return Samples(selection, int(asked_at), texts, unread)

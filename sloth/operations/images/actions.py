@@ -77,8 +77,8 @@ def load_images(options: Options, images: Sequence[str], nodes: Sequence[str]) -
 
 
 def _name_left_out(outcome: Outcome, cluster: Cluster, nodes: Sequence[str]) -> Outcome:
-    silent = {name: error for name, error in cluster.silent.items() if not nodes or name in nodes}
-    return name_silent(outcome, replace(cluster, silent=silent))
+    unreachable = {name: error for name, error in cluster.silent.items() if not nodes or name in nodes}
+    return name_silent(outcome, replace(cluster, silent=unreachable))
 
 
 def list_images(options: Options) -> Outcome:

@@ -83,10 +83,10 @@ class Draft:
         """Append an item to a list in the spec, unless the list already has that item."""
         return self.put((*place, Item(repr(value))), value, *sources)
 
-    def copy_all(self, place: Place, settings: Setting) -> None:
+    def copy_all(self, location: Place, settings: Setting) -> None:
         """Append the text of each item of `settings` to a list in the spec."""
         for setting in settings:
-            self.append(place, setting.text, setting)
+            self.append(location, setting.text, setting)
 
     def get(self, place: Place) -> Any:
         """Return the value that was set, or None."""
@@ -134,12 +134,12 @@ class Draft:
     def build(self) -> tuple[dict[str, Any], dict[Path, Place]]:
         """Return the spec, and a map from each path of the spec to its location in the draft."""
         nested: dict[Any, Any] = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {}}
-        for place, entry in self.entries.items():
+        for location, entry in self.entries.items():
             parent = nested
-            for key in place[:-1]:
+            for key in location[:-1]:
                 parent[key] = parent.get(key) or {}  # an empty list gives way to its items
                 parent = parent[key]
-            parent[place[-1]] = deepcopy(entry.value)
+            parent[location[-1]] = deepcopy(entry.value)
         places: dict[Path, Place] = {}
         return _number_items(nested, (), (), places), places
 
@@ -151,19 +151,19 @@ class Draft:
             return True
         return any(find_secrets({name: value}))
 
-    def _find_objection(self, place: Place, value: Any, sources: Sequence[Setting]) -> str:
+    def _find_objection(self, location: Place, value: Any, sources: Sequence[Setting]) -> str:
         if unknown := next((inner.unknown for source in sources for inner in source.walk() if inner.unknown), ""):
             return unknown
-        may_be_empty = "labels" in place and all(source.is_scalar for source in sources)
-        is_chart_value = place[-2:-1] == ("values",)  # which may be null, empty or a template
+        may_be_empty = "labels" in location and all(source.is_scalar for source in sources)
+        is_chart_value = location[-2:-1] == ("values",)  # which may be null, empty or a template
         if not is_chart_value and (_has_none(value) or (value == "" and not may_be_empty)):
             return "its value does not have the expected form"
-        name = place[-1] if isinstance(place[-1], str) else "item"
+        name = location[-1] if isinstance(location[-1], str) else "item"
         if any(UNKNOWN in text or ("{{" in text and not is_chart_value) for text in (name, *_list_texts(value))):
             return "it has a variable or template that was not filled in"
         if sources and self.has_secret(name, value):
             return SECRET
-        if place in self.entries and self.entries[place].value != value:
+        if location in self.entries and self.entries[location].value != value:
             return "the spec has one value for this, and got it from another setting"
         return ""
 
@@ -183,11 +183,11 @@ def _list_texts(value: Any) -> Iterator[str]:
         yield value
 
 
-def _number_items(value: Any, path: Path, place: Place, places: dict[Path, Place]) -> Any:
+def _number_items(value: Any, path: Path, location: Place, places: dict[Path, Place]) -> Any:
     """Turn the maps of `Item`s into lists."""
-    places[path] = place
+    places[path] = location
     if not isinstance(value, dict):
         return value
     if any(isinstance(key, Item) for key in value):
-        return [_number_items(value[key], (*path, index), (*place, key), places) for index, key in enumerate(value)]
-    return {key: _number_items(inner, (*path, key), (*place, key), places) for key, inner in value.items()}
+        return [_number_items(value[key], (*path, index), (*location, key), places) for index, key in enumerate(value)]
+    return {key: _number_items(inner, (*path, key), (*location, key), places) for key, inner in value.items()}

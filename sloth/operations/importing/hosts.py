@@ -53,18 +53,18 @@ def add_hosts(draft: Draft, hosts: Sequence[Host]) -> None:
         pool = add_pool(draft, "ssh", group)
         for host in group:
             names.append(make_unique(_choose_name(draft, host), names))
-            place = (*pool, "hosts", Item(names[-1]))
-            _add_host(draft, place, names[-1], host)
+            location = (*pool, "hosts", Item(names[-1]))
+            _add_host(draft, location, names[-1], host)
             # Also where it is the host's `address`: a pair uses the network only if both have the field.
             if has_second_network or host.private_address.unknown:
-                draft.copy((*place, "privateAddress"), host.private_address)
+                draft.copy((*location, "privateAddress"), host.private_address)
             else:
                 draft.skip("it is the host's address", host.private_address)
             if not shares_user:
-                draft.copy((*place, "user"), host.user)
+                draft.copy((*location, "user"), host.user)
     draft.note("these are the old cluster's hosts: `sloth up` needs Debian or Ubuntu, and refuses a host that has Kubernetes")
     draft.note("nodes are named POOL-HOST: change selectors and volumes that name a node")
-    if not any("nodePortAddresses" in place for place in draft.entries):
+    if not any("nodePortAddresses" in location for location in draft.entries):
         draft.note("NodePorts are closed on the LAN until you name it in spec.network.kubeProxy.nodePortAddresses")
 
 
@@ -82,12 +82,12 @@ def _choose_name(draft: Draft, host: Host) -> str:
     return make_label(text if re.fullmatch("[0-9.]+", text) else text.partition(".")[0]) or "host"
 
 
-def _add_host(draft: Draft, place: Place, name: str, host: Host) -> None:
-    draft.put((*place, "name"), name, host.name, fallback=name, restricts=True)
+def _add_host(draft: Draft, location: Place, name: str, host: Host) -> None:
+    draft.put((*location, "name"), name, host.name, fallback=name, restricts=True)
     address = "" if "@" in host.address.text else host.address.text  # what precedes it may have a password
-    draft.put((*place, "address"), address, host.address, fallback=f"{name}.invalid", restricts=True)
+    draft.put((*location, "address"), address, host.address, fallback=f"{name}.invalid", restricts=True)
     if host.port.number == 22:
-        draft.put((*place, "name"), name, host.port)
+        draft.put((*location, "name"), name, host.port)
     else:
-        draft.put((*place, "port"), host.port.number, host.port)
-    draft.copy((*place, "hostKey"), host.host_key)
+        draft.put((*location, "port"), host.port.number, host.port)
+    draft.copy((*location, "hostKey"), host.host_key)

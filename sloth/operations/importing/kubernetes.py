@@ -67,7 +67,7 @@ def fit_version(draft: Draft) -> None:
     The old cluster's version stays unless an addon is known to fail on that version.
     """
     wanted = draft.entries[VERSION]
-    entries = [entry.value for place, entry in draft.entries.items() if place[:-1] == at("addons")]
+    entries = [entry.value for location, entry in draft.entries.items() if location[:-1] == at("addons")]
     names = [draft.get(at("network.cni")), *(entry["name"] for entry in entries if entry.get("enabled") is not False)]
     addons = [addon(name) for name in names if name and in_catalogue(name)]
 
@@ -196,16 +196,16 @@ def carry_proxy(draft: Draft, variables: Setting) -> None:
 
 def add_addon(draft: Draft, name: str, *sources: Setting, **fields: Any) -> Place:
     """Add an addon from the catalogue, and return its location in the draft."""
-    place = at("addons", Item(name))
-    draft.put(place, {"name": name, **fields}, *sources)
-    return place
+    location = at("addons", Item(name))
+    draft.put(location, {"name": name, **fields}, *sources)
+    return location
 
 
 def add_metallb(draft: Draft, ranges: Iterable[Setting], *sources: Setting) -> None:
     """Add MetalLB, which announces these ranges on the nodes' network."""
-    place = add_addon(draft, "metallb", *sources)
+    location = add_addon(draft, "metallb", *sources)
     for addresses in ranges:
-        draft.append((*place, "values", "addresses"), addresses.text.replace(" ", ""), addresses)
+        draft.append((*location, "values", "addresses"), addresses.text.replace(" ", ""), addresses)
     draft.note("MetalLB has the old cluster's addresses: choose others while both clusters run")
 
 

@@ -124,7 +124,7 @@ def group_nodes(draft: Draft, nodes: Sequence[_Node]) -> list[list[_Node]]:
         draft.lose(f"{QUORUM}, so this one is a worker", node.sources[0])
     groups: dict[tuple[object, ...], list[_Node]] = {}
     for node in sorted(nodes, key=lambda node: node.role):
-        values = sorted(repr((place, value)) for place, value, _ in node.values)
+        values = sorted(repr((location, value)) for location, value, _ in node.values)
         groups.setdefault((node.role, node.schedulable and node.role == CONTROL, *values), []).append(node)
     return list(groups.values())
 
@@ -134,7 +134,7 @@ def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Set
     role = profiles[0].role
     name = name or Setting()
     label = "" if draft.has_secret("name", name.text) else make_label(name.text)
-    taken = [entry.value["name"] for place, entry in draft.entries.items() if place[:-1] == at("pools")]
+    taken = [entry.value["name"] for location, entry in draft.entries.items() if location[:-1] == at("pools")]
     chosen = make_unique(label or ("control" if role == CONTROL else "work"), taken)
     if chosen != name.text:
         draft.lose(f"the pool is called {chosen}", name)
@@ -146,8 +146,8 @@ def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Set
     if role == CONTROL and profiles[0].schedulable:
         draft.put((*pool, "schedulable"), True)
     for profile in profiles:
-        for place, value, sources in profile.values:
-            draft.put((*pool, *place), value, *sources)
+        for location, value, sources in profile.values:
+            draft.put((*pool, *location), value, *sources)
     return pool
 
 

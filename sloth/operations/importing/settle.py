@@ -28,7 +28,7 @@ def settle(draft: Draft) -> dict[str, Any]:
 
     Raises ConfigError if no cluster, or only a less restricted cluster, is left.
     """
-    if not any(place[:2] == ("spec", "pools") for place in draft.entries):
+    if not any(location[:2] == ("spec", "pools") for location in draft.entries):
         raise ConfigError("import/impossible", "the file has no node with a role that sloth knows", hint="sloth init --help")
     fit_version(draft)
     reasons: list[str] = []
@@ -39,7 +39,7 @@ def settle(draft: Draft) -> dict[str, Any]:
         if not problems:
             return document
         reasons += [f"{problem.summary} ({problem.hint})" for _, problem in problems]
-        culprits = {culprit: problem for place, problem in problems if (culprit := _find_culprit(draft, place, problem))}
+        culprits = {culprit: problem for location, problem in problems if (culprit := _find_culprit(draft, location, problem))}
         if not culprits:
             raise ConfigError(
                 "import/impossible",
@@ -57,26 +57,26 @@ def _remove_halves(draft: Draft) -> None:
 
     With the default for that pair, the kubelet may not start.
     """
-    for place in list(draft.entries):
-        if "kubelet" not in place:
+    for location in list(draft.entries):
+        if "kubelet" not in location:
             continue
-        partners = [name for pair in _KUBELET_PAIRS if place[-1] in pair for name in pair if name != place[-1]]
-        if refused := [name for name in partners if (*place[:-1], name) in draft.refused]:
-            draft.remove(place, f"it needs `{refused[0]}`, which is not carried over")
+        partners = [name for pair in _KUBELET_PAIRS if location[-1] in pair for name in pair if name != location[-1]]
+        if refused := [name for name in partners if (*location[:-1], name) in draft.refused]:
+            draft.remove(location, f"it needs `{refused[0]}`, which is not carried over")
 
 
 def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple[Place, SlothError]]:
     marked: dict[str, Place] = {}
 
-    def mark_up(value: Any, path: Path, place: Place) -> Tree:
+    def mark_up(value: Any, path: Path, location: Place) -> Tree:
         """Give each value its own line number, because validation errors name lines and not paths."""
-        place = places.get(path, place)
+        location = places.get(path, location)
         mark = Mark(_FILE, len(marked) + 1, 1)
-        marked[str(mark)] = place
+        marked[str(mark)] = location
         if isinstance(value, dict):
-            value = {key: mark_up(inner, (*path, key), place) for key, inner in value.items()}
+            value = {key: mark_up(inner, (*path, key), location) for key, inner in value.items()}
         elif isinstance(value, list):
-            value = [mark_up(inner, (*path, index), place) for index, inner in enumerate(value)]
+            value = [mark_up(inner, (*path, index), location) for index, inner in enumerate(value)]
         return Tree(value=value, mark=mark, key=mark)
 
     try:
@@ -86,22 +86,22 @@ def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple
     return []
 
 
-def _is_cause(draft: Draft, place: Place, problem: SlothError) -> bool:
+def _is_cause(draft: Draft, location: Place, problem: SlothError) -> bool:
     """Return whether removing this entry makes the problem disappear. Some rules name only the list that holds the entry."""
     trial = Draft([])
     trial.entries = dict(draft.entries)
-    trial.remove(place, "")
+    trial.remove(location, "")
     return all(other.summary != problem.summary for _, other in _validate(*trial.build()))
 
 
-def _find_culprit(draft: Draft, place: Place, problem: SlothError) -> Place | None:
+def _find_culprit(draft: Draft, location: Place, problem: SlothError) -> Place | None:
     """Choose the entry to remove: the entry at the problem's location, else the cause below it, else the nearest entry above."""
-    if place in ((), ("spec",), ("spec", "pools")):
+    if location in ((), ("spec",), ("spec", "pools")):
         return None
-    below = [other for other in reversed(draft.entries) if other[: len(place)] == place]
-    is_exact = place in draft.entries and draft.entries[place].value != []
+    below = [other for other in reversed(draft.entries) if other[: len(location)] == location]
+    is_exact = location in draft.entries and draft.entries[location].value != []
     causes = (other for other in below if not draft.entries[other].restricts and _is_cause(draft, other, problem))
-    nearest = place if is_exact or not below else next(causes, below[0])
+    nearest = location if is_exact or not below else next(causes, below[0])
     # A restriction goes only with what it restricts.
     for candidate in (nearest[:length] for length in range(len(nearest), 0, -1)):
         entry = draft.entries.get(candidate)

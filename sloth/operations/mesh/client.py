@@ -40,7 +40,7 @@ def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via:
     # A rehearsal catches up first: else the file may name a replaced node's key.
     with run_context(options, loaded, _MESH_CLIENT, rehearse=True, quiet=True) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))
-        silent = context.guard.list_silent()
+        unreachable = context.guard.list_silent()
     entry, endpoint = _entry(cluster, via)
     mesh = cluster.spec.mesh
     listed = next((each for each in mesh.clients if each.name == name), None)
@@ -52,7 +52,7 @@ def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via:
         replace_file(path, client_file(cluster, client, private or _NO_KEY, entry, endpoint).encode())
     except OSError as error:
         raise _refusal(path, error.strerror or str(error)) from None
-    _note_file(options, cluster, client, entry, endpoint, silent=silent)
+    _note_file(options, cluster, client, entry, endpoint, silent=unreachable)
     address = str(client_address(mesh.cidr, client.public_key))
     spec_entry = {"name": name, "publicKey": client.public_key, "reach": list(client.reach)}
     data = {"cluster": cluster.spec.name, "file": str(path), "address": address, "via": entry.name, "entry": spec_entry}

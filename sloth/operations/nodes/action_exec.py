@@ -64,6 +64,6 @@ def require_pools(cluster: Cluster, pools: Sequence[str]) -> None:
         )
 
 
-def _row(said: CommandResult) -> dict[str, Any]:
-    error = said.error.summary if said.error else ""
-    return {"node": said.node, "exit": said.exit, "stdout": said.out, "stderr": said.err, "error": error}
+def _row(result: CommandResult) -> dict[str, Any]:
+    error = result.error.summary if result.error else ""
+    return {"node": result.node, "exit": result.exit, "stdout": result.out, "stderr": result.err, "error": error}

@@ -103,8 +103,8 @@ def _run(options: Options, command: Command, names: Sequence[str], phases: Flow,
     prediction = PredictOutages(steps, warns=True)
     search = FindPending(lambda: prediction.outages)
     with run_context(options, known_spec(options), command) as context:
-        *looks, work = phases(context.tools, names)
-        order = [*looks, prediction, work] if steps else [*looks, work]
+        *inspections, work = phases(context.tools, names)
+        order = [*inspections, prediction, work] if steps else [*inspections, work]
         if command is _DRAIN and context.rehearsal is None:
             order.append(search)
         context.run(order, context.cluster(as_recorded=True))

@@ -334,14 +334,14 @@ _WORDS = {  # by a problem's kind, or else by its cure
 def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
     first = found[0]
     lines, hint = [_listed(context, found)], first.command
-    silent = [problem.node for problem in found if problem.kind == "node-silent" and problem.cure == "replace"]
-    loss = with_copies(context, find_loss(context, silent, strays=False)) if silent else Loss()
-    lines += _describe_silent(context, silent, loss)
+    unreachable = [problem.node for problem in found if problem.kind == "node-silent" and problem.cure == "replace"]
+    loss = with_copies(context, find_loss(context, unreachable, strays=False)) if unreachable else Loss()
+    lines += _describe_silent(context, unreachable, loss)
     lines += [REPLACING_DELETES] if any(problem.cure == "replace" for problem in found) else []
     if _is_database_down(context, loss):
         lines.append("the database is down until you restore it with the next command; if its node is back first: sloth up")
         hint = _write_restore_command(loss)
-    elif first.node in silent and first.kind == "node-silent":  # silence alone is no reason to replace it
+    elif first.node in unreachable and first.kind == "node-silent":  # silence alone is no reason to replace it
         lines.append("when it is back, type the next command")
         hint = "sloth up"
     return KubernetesError(

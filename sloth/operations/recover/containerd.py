@@ -45,8 +45,8 @@ class ResetContainerd:
             sweep_network(),
             Do(title="move containerd's data aside", run=f"(cd {quote(root)} && {move})", hint="sloth recover"),
         ]
-        look = Ask(title="read containerd's log", run=ask_for_damage(self.distribution))
-        seen = yield Each(title=self.title, scripts={self.name: run_step(look)})
+        read_log = Ask(title="read containerd's log", run=ask_for_damage(self.distribution))
+        seen = yield Each(title=self.title, scripts={self.name: run_step(read_log)})
         if find_sign(Facts.parse(seen[self.name].out)):  # otherwise an earlier run has got past these steps
             yield Each(title=self.title, scripts={self.name: once(steps)})
         cluster = yield from self.prepare.run(cluster)

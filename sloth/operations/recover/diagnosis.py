@@ -212,15 +212,15 @@ def _members(case: Snapshot) -> list[Problem]:
         if not is_joined or (_stands_still(case, name) and not _find_etcd_damage(fact)):  # K3s exits with its etcd
             continue
         own = find_member(known, lease.mesh_address)
-        silent = own is not None and not own.answered
-        sign = damage(fact.get(WORDS)) if silent else ""
+        unreachable = own is not None and not own.answered
+        sign = damage(fact.get(WORDS)) if unreachable else ""
         if own is None:
             cause = "it is a control-plane node without an etcd member"
             found.append(Problem(kind="member-missing", node=name, cause=cause, cure="member", command="sloth recover"))
         elif sign:
             cause = _describe_damage(sign)
             found.append(Problem(kind="member-damaged", node=name, cause=cause, cure="member", command="sloth recover"))
-        elif silent and name in up:
+        elif unreachable and name in up:
             cause = "its etcd member is running but cannot reach the others over the mesh"
             found.append(Problem(kind="mesh-cut", node=name, cause=cause, cure="by-hand", command="sloth health"))
     return found

@@ -45,5 +45,5 @@ def check_isolation(
 
 
 def _report(name: str, detail: str, edit: str) -> ScanFinding:
-    title, mend = "An application is not isolated", f"{edit} and run `sloth up`."
-    return ScanFinding(check="exposure/open-application", severity="medium", title=title, subject=name, detail=detail, mend=mend)
+    title, fix = "An application is not isolated", f"{edit} and run `sloth up`."
+    return ScanFinding(check="exposure/open-application", severity="medium", title=title, subject=name, detail=detail, mend=fix)

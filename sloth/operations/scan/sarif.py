@@ -59,12 +59,12 @@ def _result(finding: ScanFinding, cluster: str, file: str) -> dict[str, Any]:
     # All results are on one line, so its own fingerprint, that of the line, would merge them.
     fingerprint = hashlib.sha256(repr((cluster, finding.check, finding.subject)).encode()).hexdigest()[:32]
     region = {"startLine": 1, "startColumn": 1, "endLine": 1, "endColumn": 1}
-    place = {"artifactLocation": {"uri": quote(file, errors="replace")}, "region": region}
+    location = {"artifactLocation": {"uri": quote(file, errors="replace")}, "region": region}
     return {
         "ruleId": finding.check,
         "level": _LEVELS[finding.severity][0],
         "message": _message(f"{finding.subject}: {finding.detail}. {finding.mend}"),
-        "locations": [{"physicalLocation": place, "logicalLocations": [{"name": finding.subject}]}],
+        "locations": [{"physicalLocation": location, "logicalLocations": [{"name": finding.subject}]}],
         "partialFingerprints": {"primaryLocationLineHash": f"{fingerprint}:1"},
     }
 

@@ -40,14 +40,14 @@ def _group(findings: Sequence[ScanFinding]) -> list[list[ScanFinding]]:
 
 def _describe(group: Sequence[ScanFinding]) -> Iterator[tuple[bool, str]]:
     """Yield `(is_fix, text)` for each line of a group: details, then their fix. Subjects with the same detail share a line."""
-    mends: dict[str, dict[str, list[str]]] = {}
+    fixes: dict[str, dict[str, list[str]]] = {}
     for each in group:
-        mends.setdefault(each.mend, {}).setdefault(each.detail, []).append(each.subject)
+        fixes.setdefault(each.mend, {}).setdefault(each.detail, []).append(each.subject)
     left, shown = _LINES, 0
-    for mend, details in mends.items():
+    for fix, details in fixes.items():
         lines = list(details.items())[:left]
         yield from ((False, f"{list_some(subjects)}: {detail}") for detail, subjects in lines)
-        yield from [(True, mend)] if lines else []
+        yield from [(True, fix)] if lines else []
         left, shown = left - len(lines), shown + sum(len(subjects) for _, subjects in lines)
     if shown < len(group):
         yield False, f"and {len(group) - shown} more"
@@ -71,7 +71,7 @@ def format_text(report: ScanReport, most: int = _CHECKS) -> str:
     groups, lines = _group(report.findings), []
     for group in groups[:most]:
         lines.append(f"{group[0].severity.upper()} {group[0].check}: {group[0].title}")
-        lines += [*(f"  {'fix: ' * is_mend}{text}" for is_mend, text in _describe(group)), ""]
+        lines += [*(f"  {'fix: ' * is_fix}{text}" for is_fix, text in _describe(group)), ""]
     lines += [f"{pluralize(len(groups) - most, 'more check')} with findings: {_REST}", ""] if groups[most:] else []
     for title, entries in _list_rest(report).items():
         lines += [f"{title}:", *(f"  {each}" for each in entries), ""]
@@ -87,7 +87,7 @@ def format_markdown(report: ScanReport) -> str:
     lines = [f"## Scan of {code(report.cluster)}", "", ". ".join(filter(None, (summarize(report), score(report)))) + ".", ""]
     for group in groups[:_CHECKS]:
         lines += [f"### {group[0].severity}: {code(group[0].check)}", "", _quote(group[0].title), ""]
-        lines += [*(f"- {'**Fix:** ' * is_mend}{_quote(text)}" for is_mend, text in _describe(group)), ""]
+        lines += [*(f"- {'**Fix:** ' * is_fix}{_quote(text)}" for is_fix, text in _describe(group)), ""]
     lines += [f"{pluralize(len(groups) - _CHECKS, 'more check')} with findings: {_REST}.", ""] if groups[_CHECKS:] else []
     for title, entries in _list_rest(report).items():
         lines += [f"### {title}", "", *(f"- {_quote(each)}" for each in entries), ""]

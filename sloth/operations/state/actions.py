@@ -42,12 +42,12 @@ from sloth.state.record_json import readable
 def list_clusters(options: Options) -> Outcome:
     """List all clusters with their current revision. Raises SlothError."""
     data = {"clusters": [_cluster(options, name) for name in known_clusters(options, deleted=True)]}
-    place = options.state or str(data_root(options))
+    location = options.state or str(data_root(options))
 
     def show(chosen: Options) -> None:
         from sloth.operations.state.table import clusters
 
-        clusters(data, chosen, place)
+        clusters(data, chosen, location)
 
     return Outcome("Clusters", data=data, show=show)
 

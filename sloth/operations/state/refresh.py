@@ -153,10 +153,10 @@ def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
     oldest, newest = missed
     upgrade = {} if oldest == newest else {"from": oldest, "to": newest}
     record = replace(context.record, kubernetes_version=oldest, upgrade=upgrade)
-    silent = found.list_silent_members()
+    unreachable = found.list_silent_members()
     if not upgrade:
-        record = with_missed(record, [lease.name for lease in silent if lease.role == "worker"], UPGRADE)
-    if any(lease.role == "control-plane" for lease in silent):  # after a rollback, nothing else would compare it again
+        record = with_missed(record, [lease.name for lease in unreachable if lease.role == "worker"], UPGRADE)
+    if any(lease.role == "control-plane" for lease in unreachable):  # after a rollback, nothing else would compare it again
         record = replace(record, imported_at=int(time.time()))
     for version in missed:
         record = record.with_components(version, choose_components(context.loaded, version, context.record))

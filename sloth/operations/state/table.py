@@ -13,10 +13,10 @@ from sloth.terminal.console import print_table, stdout
 _BAD = {"damaged": "red", "unreadable": "red", "current": "green"}
 
 
-def clusters(data: dict[str, Any], options: Options, place: str) -> None:
+def clusters(data: dict[str, Any], options: Options, location: str) -> None:
     """Print a table with one line per cluster. If there is no cluster, name the location that was searched."""
     if not data["clusters"]:
-        stdout(options).print(f"no clusters in {place}", soft_wrap=True)
+        stdout(options).print(f"no clusters in {location}", soft_wrap=True)
         return
     _show(data["clusters"], ("name", "revision", "saved", "by", "verb", "size", "state", "locked"), options)
 

@@ -129,15 +129,17 @@ def advise_after_import(options: Options, record: Record, unpacking: Unpacking, 
     """Return the last lines of an import: only the user knows whether the machines still exist."""
     words = [] if unpacking.spec == [find_nearest_spec()] else [word for path in unpacking.spec for word in ("--file", str(path))]
     words += ["--env", options.env] if options.env and options.files else []
-    places = ["--state", options.state] if options.state != os.environ.get("SLOTH_STATE", "") else []
+    location_flags = ["--state", options.state] if options.state != os.environ.get("SLOTH_STATE", "") else []
     if options.state_dir and str(options.state_dir) != os.environ.get("SLOTH_DATA_DIR"):
-        places += ["--state-dir", str(options.state_dir)]
+        location_flags += ["--state-dir", str(options.state_dir)]
     if not unpacking.spec:
-        status = shlex.join(["sloth", "status", "--cluster", record.cluster, *places])
+        status = shlex.join(["sloth", "status", "--cluster", record.cluster, *location_flags])
         return [f"this directory has no spec of {record.cluster}, and nothing was written to it", f"next: {status}"]
-    sloth = {verb: shlex.join(["sloth", *verb.split(), *words, *places]) for verb in ("plan", "status", "backup restore")}
-    has_place = bool(record.document.get("spec", {}).get("backup", {}).get("to"))  # the first backup may be later than the export
-    if not (is_new_here and (has_place or has_backups(record))):
+    sloth = {verb: shlex.join(["sloth", *verb.split(), *words, *location_flags]) for verb in ("plan", "status", "backup restore")}
+    has_backup_location = bool(
+        record.document.get("spec", {}).get("backup", {}).get("to")
+    )  # the first backup may be later than the export
+    if not (is_new_here and (has_backup_location or has_backups(record))):
         return [f"next: {sloth['plan']}"]
     has_hosts = any(node.host for node in record.nodes.values())
     hosts = ", put the new hosts' addresses into the spec, and keep their names" if has_hosts else ""

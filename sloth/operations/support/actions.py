@@ -45,13 +45,13 @@ def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
     if answers and not stored.done:
         warnings += ("the cluster's Secrets could not be read, so a log in the file may repeat one",)
         options.user.warn(warnings[-1])
-    texts = {place: redact_text(text, stored.values) for place, text in found}
+    texts = {file_name: redact_text(text, stored.values) for file_name, text in found}
     path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
     passphrase = secrets.token_urlsafe(18)  # shown once, here
     write(path, texts, Secret(passphrase, known=False), name)
-    sizes = {place: len(text) for place, text in texts.items()}
+    sizes = {file_name: len(text) for file_name, text in texts.items()}
     lines_of_text = [
-        *(f"{size / 1000:8.1f} kB  {place}" for place, size in sizes.items()),
+        *(f"{size / 1000:8.1f} kB  {file_name}" for file_name, size in sizes.items()),
         f"\n{path} is encrypted. Send the passphrase another way: {passphrase}",
         f"next: sloth support open {quote(str(path))}",
     ]
@@ -84,9 +84,9 @@ def _ask_nodes(
     except (SlothError, ManyErrors) as error:
         trouble = f"no node was asked: {error}"
     else:
-        silent = [said.node for said in phase.said if said.error]
-        silent += [lease.name for lease in list_left_out(cluster)]
-        trouble = f"not reached: {', '.join(silent)}" if silent else ""
+        unreachable = [said.node for said in phase.said if said.error]
+        unreachable += [lease.name for lease in list_left_out(cluster)]
+        trouble = f"not reached: {', '.join(unreachable)}" if unreachable else ""
     if trouble:
         options.user.notify(trouble)
     return phase.said, health, (trouble,) if trouble else ()

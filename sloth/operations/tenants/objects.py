@@ -35,8 +35,8 @@ def subject(text: str) -> Object:
 
 
 def _object(tenant: Tenant, api: str, kind: str, name: str, **body: Any) -> Object:
-    place = {} if kind == "Namespace" else {"namespace": tenant.name}
-    return {"apiVersion": api, "kind": kind, "metadata": {"name": name, **place, "labels": {LABEL: tenant.name}}, **body}
+    namespace = {} if kind == "Namespace" else {"namespace": tenant.name}
+    return {"apiVersion": api, "kind": kind, "metadata": {"name": name, **namespace, "labels": {LABEL: tenant.name}}, **body}
 
 
 def _namespace(tenant: Tenant) -> Object:

@@ -173,21 +173,21 @@ def findings(running: Sequence[Running] | None, target: str) -> list[Finding]:
 
 
 def _judged(each: Running, target: Minor) -> Finding | None:
-    known, look = each.addon, f"see {each.addon.page}"
+    known, hint = each.addon, f"see {each.addon.page}"
     if each.release is None:
-        return unknown("addons", f"{each.workload} runs {known.name}, but its image does not show the release", look)
+        return unknown("addons", f"{each.workload} runs {known.name}, but its image does not show the release", hint)
     what = f"{each.workload} runs {known.name} {_text(each.release)}"
     releases = known.spans()
     span = releases.get(each.release)
     if span is None and each.release < min(releases):
         oldest = _text(min(releases))
-        return warns("addons", f"{what}, which is older than {oldest}, the first release with known supported versions", look)
+        return warns("addons", f"{what}, which is older than {oldest}, the first release with known supported versions", hint)
     if span is None:
-        return unknown("addons", f"{what}: its supported Kubernetes versions are unknown", look)
+        return unknown("addons", f"{what}: its supported Kubernetes versions are unknown", hint)
     if span[0] <= target <= span[1]:
         return None
     names = _text(span[0]) if span[0] == span[1] else f"{_text(span[0])} to {_text(span[1])}"
-    return warns("addons", f"{what}, which supports Kubernetes {names}, not {_text(target)}", f"upgrade it first: {look}")
+    return warns("addons", f"{what}, which supports Kubernetes {names}, not {_text(target)}", f"upgrade it first: {hint}")
 
 
 def _text(version: Minor) -> str:

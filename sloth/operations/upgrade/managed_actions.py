@@ -32,17 +32,17 @@ from sloth.versions.removed_apis import between
 
 def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
     """Return the output data of `sloth upgrade plan` for a managed cluster. Raises SlothError."""
-    cluster, look, wanted = _inspect_cluster(context, to)
-    wanted = wanted or proposed(cluster.version, look.offered)
+    cluster, inspection, wanted = _inspect_cluster(context, to)
+    wanted = wanted or proposed(cluster.version, inspection.offered)
     layout = current(cluster)
     order = [title for title, _ in steps(layout, minor_of(wanted))]
     return {
         "cluster": cluster.spec.name,
         "from": layout.version,
         "to": minor_of(wanted),
-        "reachable": [minor_of(each) for each in reachable(cluster.version, look.offered)],
+        "reachable": [minor_of(each) for each in reachable(cluster.version, inspection.offered)],
         "under_way": minor_of(str(cluster.record.upgrade.get("to", ""))),
-        "findings": [as_row(each) for each in look.findings(cluster, wanted)] if order else [],
+        "findings": [as_row(each) for each in inspection.findings(cluster, wanted)] if order else [],
         "removed": [f"{each.api} {each.resource}" for each in between(cluster.version, wanted)],
         "nodes": [
             {
@@ -66,14 +66,14 @@ def plan_managed(context: RunContext, to: str) -> dict[str, Any]:
 def upgrade_managed(context: RunContext, to: str, *, resume: bool, yes: bool) -> Outcome:
     """Check, confirm and run the upgrade of a managed cluster. Raises SlothError, also if the upgrade stops."""
     asked = "" if context.loaded.omits_version else minor_of(context.loaded.spec.kubernetes.version)
-    cluster, look, wanted = _inspect_cluster(context, to, resume=resume)
+    cluster, inspection, wanted = _inspect_cluster(context, to, resume=resume)
     wanted, name = wanted or cluster.version, cluster.spec.name
     running, minor = minor_of(cluster.version), minor_of(wanted)
     data: dict[str, Any] = {"cluster": name, "from": running, "to": minor, "changed": []}
     order = [title for title, _ in steps(current(cluster), minor)]
     if not order and not cluster.record.upgrade:
         return Outcome("Upgrade", data=data, text=f"{name} already runs {running}")
-    refuse([each for each in look.findings(cluster, wanted) if each.severity == Severity.CRITICAL], minor)
+    refuse([each for each in inspection.findings(cluster, wanted) if each.severity == Severity.CRITICAL], minor)
     outages = _predict(context, cluster, minor)
     data["outage"] = outages.as_dict()
     preface = announce_outages(context, outages, asks=not yes)
@@ -98,15 +98,15 @@ def inspect_managed(context: RunContext) -> tuple[Cluster, Look]:
     if record.kubeconfig is None:
         raise UsageError("upgrade/no-cluster", f"{record.cluster} is not created yet", hint="sloth up")
     context.loaded = replace(from_document(record.document, spec_folder(context.loaded)), files=context.loaded.files)
-    look = Look()
-    return context.run([FindCluster(), Reach(), ListMembers(), look], context.cluster()), look
+    inspection = Look()
+    return context.run([FindCluster(), Reach(), ListMembers(), inspection], context.cluster()), inspection
 
 
 def _inspect_cluster(context: RunContext, to: str, *, resume: bool = False) -> tuple[Cluster, Look, str]:
     """Inspect the managed cluster. Return the cluster, the inspection, and the exact target version or ""."""
     record, asked = context.record, context.loaded.spec.kubernetes.version
-    cluster, look = inspect_managed(context)
+    cluster, inspection = inspect_managed(context)
     spec = newer(asked, cluster.version)  # the cloud may have moved on by itself
     under_way = str(record.upgrade.get("to", ""))
-    known = [*look.offered, exact(minor_of(cluster.version))]
-    return cluster, look, target(running=cluster.version, spec=spec, to=to, under_way=under_way, known=known, resume=resume)
+    known = [*inspection.offered, exact(minor_of(cluster.version))]
+    return cluster, inspection, target(running=cluster.version, spec=spec, to=to, under_way=under_way, known=known, resume=resume)

@@ -63,13 +63,13 @@ class UpgradeControlPlane:
         upgraded = [node for node in cluster.control_plane if node not in todo]
         for node in todo:
             server = other_server(node, cluster)
-            turn = _make_turn(self.distribution, cluster, server, self.pace)
-            yield from _await_turn(turn, self.pace, cluster, [node.name], after=[each.name for each in upgraded])
+            batch = _make_turn(self.distribution, cluster, server, self.pace)
+            yield from _await_turn(batch, self.pace, cluster, [node.name], after=[each.name for each in upgraded])
             stopping = halt_on_failure(f"{node.name} could not be upgraded", cluster)
             yield from stopping(guard_restart(self.distribution, cluster, server, node, then=RESUME))
             if upgraded:
                 yield from guard_bundled_etcd(self.distribution, cluster, upgraded[0], node)
-            cluster = yield from _group(turn, cluster, [node.name], first=not upgraded)
+            cluster = yield from _group(batch, cluster, [node.name], first=not upgraded)
             upgraded.append(node)
         return cluster
 
@@ -89,9 +89,9 @@ class UpgradeWorkers:
         groups = batches(todo, len(cluster.workers), self.pace.batch, canary=self.pace.canary, pools=limits)
         before: Sequence[str] = [node.name for node in cluster.answering if node.name not in todo]
         for number, group in enumerate(groups, start=1):
-            turn = _make_turn(self.distribution, cluster, server_of(cluster), self.pace)
-            yield from _await_turn(turn, self.pace, cluster, group, after=before)
-            cluster = yield from _group(turn, cluster, group)
+            batch = _make_turn(self.distribution, cluster, server_of(cluster), self.pace)
+            yield from _await_turn(batch, self.pace, cluster, group, after=before)
+            cluster = yield from _group(batch, cluster, group)
             before = group
             if number < len(groups):
                 yield Say(text=Activity(f"{sum(map(len, groups[:number]))} of {len(todo)} workers upgraded"))
@@ -104,7 +104,7 @@ def _make_turn(distribution: Distribution, cluster: Cluster, server: Node, pace:
 
 
 def _await_turn(
-    turn: Turn, pace: Pace, cluster: Cluster, names: Sequence[str], *, after: Sequence[str]
+    batch: Turn, pace: Pace, cluster: Cluster, names: Sequence[str], *, after: Sequence[str]
 ) -> Generator[Order, Any, None]:
     """Pause before the batch `names`, and check the upgraded nodes in `after`.
 
@@ -116,19 +116,19 @@ def _await_turn(
     is_begun = not begun.isdisjoint(names)
     if after and not is_begun:
         stopping = halt_on_failure(f"the cluster has problems after {name_some(after)}", cluster)
-        yield from stopping(turn.pause(cluster, after, pace.pause))
+        yield from stopping(batch.pause(cluster, after, pace.pause))
     if pace.may_begin and not pace.may_begin(names[0]) and not is_begun:
-        yield from SpreadDns(turn.distribution).run(cluster)
+        yield from SpreadDns(batch.distribution).run(cluster)
         raise KubernetesError("upgrade/paused", f"the upgrade to {cluster.version} pauses before {names[0]}", hint=RESUME)
 
 
-def _group(turn: Turn, cluster: Cluster, names: Sequence[str], *, first: bool = False) -> PhaseRun:
+def _group(batch: Turn, cluster: Cluster, names: Sequence[str], *, first: bool = False) -> PhaseRun:
     """Drain these nodes, upgrade them in parallel, check them, uncordon them, and check workloads."""
     record = yield UpdateRecord(change=lambda record: replace(record, upgrade={**record.upgrade, BEGUN: list(names)}))
     cluster, listed = replace(cluster, record=record), name_some(names)
     stopping = halt_on_failure(f"{listed} could not be upgraded", cluster)
-    scripts = {name: upgrade_node(turn.distribution, cluster.node(name), cluster.at(name), first=first) for name in names}
-    return (yield from stopping(turn.take(cluster, scripts, f"upgrade {listed}")))
+    scripts = {name: upgrade_node(batch.distribution, cluster.node(name), cluster.at(name), first=first) for name in names}
+    return (yield from stopping(batch.take(cluster, scripts, f"upgrade {listed}")))
 
 
 def wait_for_workloads(distribution: Distribution, cluster: Cluster) -> Wait:

@@ -80,12 +80,12 @@ def _nodes(data: dict[str, Any]) -> Table:
 def _describe_work(data: dict[str, Any], *, full: bool) -> list[str]:
     if not data["order"]:
         return []
-    turns = [f"~ {', '.join(group)}" for group in data["order"]]
+    batches = [f"~ {', '.join(group)}" for group in data["order"]]
     if "managed" in data:
-        lines = [*turns, *data["managed"]["notes"]]
+        lines = [*batches, *data["managed"]["notes"]]
     elif full:
         ages = [f"{what}: {age(data[what]['seconds']) + ' old' if data[what] else 'none'}" for what in ("snapshot", "backup")]
-        lines = [*describe_order(data["order"][:1]), *turns[1:], f"newest {', '.join(ages)}"]
+        lines = [*describe_order(data["order"][:1]), *batches[1:], f"newest {', '.join(ages)}"]
     else:
         lines = describe_order(data["order"])
     if data.get("etcd") and data["etcd"]["text"]:

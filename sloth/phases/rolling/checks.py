@@ -14,11 +14,11 @@ from sloth.phases.rolling.overview import Budget, Overview
 
 
 def check_nodes(
-    seen: Overview, names: Mapping[str, str], silent: Sequence[str], unit: str, waiting: Sequence[str] = ()
+    seen: Overview, names: Mapping[str, str], unreachable: Sequence[str], unit: str, waiting: Sequence[str] = ()
 ) -> list[Finding]:
     """Check that the nodes in the state are Ready.
 
-    The arguments `names` and `silent` are the results of this module's functions `names` and `silent`.
+    The arguments `names` and `unreachable` are the results of this module's functions `names` and `unreachable`.
 
     Unreachable nodes that are listed in `waiting` are handled after they return, so they do not block the operation.
     """
@@ -27,7 +27,7 @@ def check_nodes(
         node = seen.nodes.get(name)
         if name in waiting:
             found.append(warns("nodes", f"{name} is unreachable, and is skipped", "sloth health"))
-        elif name in silent:
+        elif name in unreachable:
             found.append(blocks("nodes", f"{name} is unreachable", "sloth status"))
         elif node is None:
             found.append(blocks("nodes", f"{name} is not in Kubernetes", "sloth up"))
@@ -35,7 +35,7 @@ def check_nodes(
             found.append(blocks("nodes", f"{name} is not Ready", f"kubectl describe node {name}"))
         elif node.cordoned and not node.drained:
             found.append(warns("nodes", f"{name} is cordoned and will stay so", f"sloth nodes uncordon {name}"))
-        if name not in silent and address and not seen.servers.get(address):
+        if name not in unreachable and address and not seen.servers.get(address):
             hint = f"sloth ssh {name} -- journalctl -u {unit} -n 50"
             found.append(warns("nodes", f"the API server of {name} is unreachable", hint))
     if not any(node.drained for node in seen.nodes.values()):  # the copy on a drained node returns only if the operation goes on

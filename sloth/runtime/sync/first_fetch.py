@@ -141,8 +141,8 @@ class _Fetch:
             failures = [*self._use_hosts(servers, hosts), *self._use_pin(servers, pin)]
             if not servers.logins:
                 return failures
-            look = Caller(computer=name_computer(context.options), description="", expiry=EXPIRY).call("look")
-            servers.call(dict.fromkeys(servers.logins, look), waits=True)
+            inspect_call = Caller(computer=name_computer(context.options), description="", expiry=EXPIRY).call("look")
+            servers.call(dict.fromkeys(servers.logins, inspect_call), waits=True)
             context.adapters.stop.check()
             heads = {node: report.head for node, report in servers.reports.items() if report.head.run}
             if not heads:

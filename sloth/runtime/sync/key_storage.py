@@ -44,12 +44,12 @@ def store_keys(context: GuardedRun) -> None:
     pin_backup_key(context)
     note_key_file(options, record, "pending")
     try:
-        place = place_of(options, spec)
-        require_mounted(place, spec.name, record)
-        if isinstance(place, FolderPlace) and not place.folder.is_dir():
+        location = place_of(options, spec)
+        require_mounted(location, spec.name, record)
+        if isinstance(location, FolderPlace) and not location.folder.is_dir():
             return  # creating it would hide a disk that is not mounted; the first backup stores the file
         own = find_login_keys(spec).keys()
-        stored = update_key_file(place, record, team=list_team_keys(spec), own=own, passphrase=find_passphrase(options))
+        stored = update_key_file(location, record, team=list_team_keys(spec), own=own, passphrase=find_passphrase(options))
     except Interrupted:
         raise
     except SlothError as error:
@@ -74,9 +74,9 @@ def replace_key_passphrase(options: Options, record: Record) -> None:
     from sloth.state.backup_key_file import read_own_key_file, update_key_file
 
     try:
-        place = place_of(options, from_document(record.document).spec)
-        if (stored := read_own_key_file(place, record)).keys:
-            update_key_file(place, record, team=stored.team, own=(), passphrase=find_passphrase(options), only_passphrase=True)
+        location = place_of(options, from_document(record.document).spec)
+        if (stored := read_own_key_file(location, record)).keys:
+            update_key_file(location, record, team=stored.team, own=(), passphrase=find_passphrase(options), only_passphrase=True)
     except Interrupted:
         raise
     except SlothError as error:

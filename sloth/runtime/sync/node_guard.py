@@ -246,9 +246,9 @@ class NodeGuard(StateGuard):
         self._has_asked = self._has_asked or bool(members)
         waiting = sorted(members & servers.logins.keys() - servers.reports.keys() - self._traits.silent)
         servers.call(dict.fromkeys(waiting, self._lock.caller.call("look")), waits=True)
-        silent = [node for node in waiting if is_silence(servers.failures.get(node))]
-        if may_readmit and silent and not self._reports and self._readmit():
-            servers.call_again(dict.fromkeys(silent, self._lock.caller.call("look")))
+        unreachable = [node for node in waiting if is_silence(servers.failures.get(node))]
+        if may_readmit and unreachable and not self._reports and self._readmit():
+            servers.call_again(dict.fromkeys(unreachable, self._lock.caller.call("look")))
 
     def _judge(self, *, asks: bool = False) -> None:
         """Raise StateError if the nodes report that another computer holds the lock, or that a newer state exists."""

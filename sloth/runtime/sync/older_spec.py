@@ -122,9 +122,9 @@ def find_undone(
 
 def _is_own(options: Options, loaded: Loaded, record: Record, edit: SpecEdit) -> bool:
     """Tell whether this directory has applied the edit, or has applied the whole spec since."""
-    folder, place = _name_folder(loaded), find_place(data_root(options), record.cluster)
+    folder, location = _name_folder(loaded), find_place(data_root(options), record.cluster)
     ids = [each.id for each in record.spec_edits]
-    if place and folder == str(Path(place.files[0]).resolve().parent) and place.last_edit in ids[ids.index(edit.id) :]:
+    if location and folder == str(Path(location.files[0]).resolve().parent) and location.last_edit in ids[ids.index(edit.id) :]:
         return True
     # A laptop's name may change with its network, so it counts only where computers share the store.
     return not edit.is_foreign and edit.folder == folder and (not state_address(options, record.cluster) or edit.by == whoami())

@@ -85,17 +85,17 @@ def describe_servers(record: Record) -> dict[str, dict[str, Any]]:
     return {name: _describe(parse_machine(node.machine), record) for name, node in nodes.items() if node.joined and node.machine}
 
 
-def build_login(name: str, way: Mapping[str, Any], key: Secret | None) -> Login:
+def build_login(name: str, connection: Mapping[str, Any], key: Secret | None) -> Login:
     """Build the login to a pinned node. It offers `key` first."""
     return Login(
         node=name,
-        address=way["address"],
-        port=way["port"],
-        user=way["user"],
-        sudo=way["user"] != "root",
-        host_keys=tuple(way["hostKeys"]),
+        address=connection["address"],
+        port=connection["port"],
+        user=connection["user"],
+        sudo=connection["user"] != "root",
+        host_keys=tuple(connection["hostKeys"]),
         first_key=key,
-        bastion=build_login(f"the jump host of {name}", way["jump"], key) if "jump" in way else None,
+        bastion=build_login(f"the jump host of {name}", connection["jump"], key) if "jump" in connection else None,
     )
 
 
@@ -106,8 +106,8 @@ def _describe(machine: Machine, record: Record) -> dict[str, Any]:
 
 
 def _find_spec_file(context: GuardedRun) -> Path:
-    place = None if lock_path(context.loaded) else find_place(data_root(context.options), context.record.cluster)
-    return Path((place or context.loaded).files[0])
+    location = None if lock_path(context.loaded) else find_place(data_root(context.options), context.record.cluster)
+    return Path((location or context.loaded).files[0])
 
 
 def _write(context: GuardedRun, pin: Pin) -> None:

@@ -46,8 +46,8 @@ def _select(known: Sequence[ClusterInfo], share: Sequence[str]) -> list[ClusterI
 def _read_recorded(options: Options, cluster: str) -> OidcSpec | None:
     """Read a cluster's OIDC settings from the state. The spec file is not used, because API servers trust what was applied."""
     oidc = known_spec(replace(options, cluster=cluster)).spec.access.oidc
-    place = find_place(data_root(options), cluster)
-    return locate_files(oidc, Path(place.files[0]).parent, options.user.warn) if oidc and place else oidc
+    spec_location = find_place(data_root(options), cluster)
+    return locate_files(oidc, Path(spec_location.files[0]).parent, options.user.warn) if oidc and spec_location else oidc
 
 
 def _choose_provider(recorded: dict[str, OidcSpec | None]) -> OidcSpec | None:

@@ -143,8 +143,8 @@ def rank_applications(found: Applications, problems: Iterable[Concern], verdicts
     judged = {(verdict.namespace, verdict.name): verdict for verdict in verdicts}
     gone = judged.keys() - {(item.namespace, item.name) for item in found.items}
     empty = [
-        Application(name=name, namespace=place, tone="neutral", ready=0, wanted=0, workloads=[], addresses=[])
-        for place, name in gone
+        Application(name=name, namespace=namespace, tone="neutral", ready=0, wanted=0, workloads=[], addresses=[])
+        for namespace, name in gone
     ]
     items = []
     for item in (*found.items, *empty):

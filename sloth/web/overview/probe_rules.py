@@ -23,7 +23,7 @@ def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> t
     Findings that only follow from another problem, or that the API reports more recently, are left out.
     """
     names = {node.name for node in probe.nodes}
-    silent = {node.name for node in probe.nodes if not node.answers}
+    unreachable = {node.name for node in probe.nodes if not node.answers}
     broken = any(each.severity == "critical" for each in probe.findings)
     stopped = is_stopped(probe)
     applications = {verdict.name for verdict in probe.applications}
@@ -34,7 +34,7 @@ def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> t
             continue
         if check.area == AREA and check.subject in applications and check.severity != "unknown":
             continue  # the verdicts join the survey
-        follows = (broken and check.severity == "unknown") or (check.area == "mesh" and silent & set(check.subject.split()))
+        follows = (broken and check.severity == "unknown") or (check.area == "mesh" and unreachable & set(check.subject.split()))
         if check.severity == "healthy" or follows or (api_is_read and _is_seen_by_api(check)):
             continue
         (risks if check.severity == "warning" and check.area not in _WARNS_OF_NOW else problems).append(check)

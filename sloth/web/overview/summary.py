@@ -192,16 +192,16 @@ def _judge_cluster(
     what = name if api.value.namespace == EVERYWHERE else f"Namespace {api.value.namespace}"
     if problems:
         return _count_problems(what, problems)
-    place = name if what == name else f"namespace {api.value.namespace}"
+    scope_name = name if what == name else f"namespace {api.value.namespace}"
     if "pods" in unread or pending:
-        return "neutral", f"You may not list the pods of {place}." if "pods" in unread else f"Checking {place}…"
+        return "neutral", f"You may not list the pods of {scope_name}." if "pods" in unread else f"Checking {scope_name}…"
     is_partial = any(kind != "nodes" or what == name for kind in unread)  # nodes are no part of a namespace
     reservation = survey.reservation if survey else ""
     if api.value.ready_pods < api.value.pods:  # the survey may be older than the count that the page shows
         reservation = UNREADY_PODS
     if reservation:
         return "neutral", f"{what}: {reservation}."
-    return ("neutral", f"No problem in what you may see of {place}.") if is_partial else ("good", f"{what} is healthy.")
+    return ("neutral", f"No problem in what you may see of {scope_name}.") if is_partial else ("good", f"{what} is healthy.")
 
 
 def _count_problems(what: str, problems: list[Concern]) -> tuple[Tone, str]:

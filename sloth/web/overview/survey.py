@@ -54,11 +54,11 @@ class Survey:
 
 async def take_survey(scope: Scope, namespace: str, counts: LogCounts | None = None) -> Survey:
     """Diagnose a namespace or the cluster, without probes and plans. Raises SlothError."""
-    place = await choose_namespace(scope.client, namespace)
+    chosen_namespace = await choose_namespace(scope.client, namespace)
     unread: set[str] = set()
 
     async def start(reader: Reader) -> Start:
-        first = await start_everywhere(reader, place)
+        first = await start_everywhere(reader, chosen_namespace)
         # Bindings give only suspicions, which a survey drops. What rules miss later hides a cause, but no problem.
         unread.update(reader.unread - {"rolebindings"})
         return replace(first, objects=[item for item in first.objects if item["kind"] != "RoleBinding"])

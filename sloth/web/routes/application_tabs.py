@@ -115,7 +115,7 @@ def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> Applicat
 async def _plan(server: Server, scope: Scope, name: str, namespace: str, operation: RunOperation) -> ButtonPlan:
     if server.demo:
         raise Refusal(409, "web/no-record", "the demo does not simulate this", hint="try an upgrade or a backup")
-    mend = await mend_application(scope, operation, namespace)
-    if mend is None:
+    fix = await mend_application(scope, operation, namespace)
+    if fix is None:
         raise refuse_change(f"the spec has no application {name} in the namespace {namespace}")
-    return await plan_button(scope, mend)
+    return await plan_button(scope, fix)

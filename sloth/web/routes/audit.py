@@ -133,9 +133,9 @@ async def list_audit_entries(
 def _parse(entry: dict[str, Any]) -> AuditEntry | None:
     """Parse an audit entry. Return None for a line that somebody has edited, which `finding` reports."""
     action = f"{name_action(entry)} {entry.get('subresource') or ''}".strip()
-    place = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
+    object_name = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
     try:
-        parsed = AuditEntry.model_validate({**entry, "action": action, "place": place, "outcome": ""})
+        parsed = AuditEntry.model_validate({**entry, "action": action, "place": object_name, "outcome": ""})
     except ValidationError:
         return None
     parsed.outcome = _name_outcome(parsed)

@@ -184,11 +184,11 @@ def _read_facts(options: Options, name: str) -> RecordFacts | None:
     if record is None:
         return None
     prices: dict[str, float] = {}
-    places = [place for provider in record.providers for place in record.placements(provider).values()]
-    unpriced = sum("size" in place and "price" not in place for place in places)
-    for place in (place for place in places if "price" in place):
-        currency = place.get("currency", "")
-        prices[currency] = round(prices.get(currency, 0) + place["price"], 2)
+    placements = [placement for provider in record.providers for placement in record.placements(provider).values()]
+    unpriced = sum("size" in placement and "price" not in placement for placement in placements)
+    for placement in (placement for placement in placements if "price" in placement):
+        currency = placement.get("currency", "")
+        prices[currency] = round(prices.get(currency, 0) + placement["price"], 2)
     last = record.backup.get("last")
     return RecordFacts(
         monthly_price=prices, unpriced=unpriced, last_backup=datetime.fromtimestamp(last["taken"], UTC) if last else None

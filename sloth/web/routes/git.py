@@ -74,8 +74,8 @@ async def get_drift(scope: ScopeDep) -> Drift:
 @router.post("/proposals/{digest}/pull-request", dependencies=_OWNER)
 async def publish_proposal(scope: ScopeDep, digest: str) -> Proposal:
     """Open or update the pull request for a plan that the assistant has proposed."""
-    mend = (await load_mend(scope, digest))[1]
-    return await _publish(scope, mend.changes, mend.title)
+    fix = (await load_mend(scope, digest))[1]
+    return await _publish(scope, fix.changes, fix.title)
 
 
 @router.post("/plans/{digest}/pull-request", dependencies=_OWNER)

@@ -31,9 +31,9 @@ async def list_backups(server: ServerDep, caller: CallerDep, cluster: ClusterDep
         record = await read_demo_record(server.clusters)
         return BackupPage(**dict(paging.cut(record["backups"])), place="a simulated bucket", schedule="daily")
     require_record(cluster)
-    backups, place, spec = await to_thread(offers.read_backups, server.clusters.options, cluster.name)
+    backups, location, spec = await to_thread(offers.read_backups, server.clusters.options, cluster.name)
     stops = [claim for hook in spec.volumes.hooks if hook.stop for claim in hook.claims]
-    return BackupPage(**dict(paging.cut(backups)), place=place, schedule=spec.schedule, stops=stops)
+    return BackupPage(**dict(paging.cut(backups)), place=location, schedule=spec.schedule, stops=stops)
 
 
 @router.get("/addons")

@@ -65,8 +65,10 @@ async def exec_in_pod(
         except KubernetesError as error:
             if error.code != "kube/no-program" or wanted.command:
                 raise
-            place = f"-n {wanted.namespace or client.namespace} {name}"
-            hint = f"kubectl debug -it {place} --image=busybox" + (f" --target={wanted.container}" if wanted.container else "")
+            pod_arguments = f"-n {wanted.namespace or client.namespace} {name}"
+            hint = f"kubectl debug -it {pod_arguments} --image=busybox" + (
+                f" --target={wanted.container}" if wanted.container else ""
+            )
             raise KubernetesError("web/no-shell", "this container's image has no shell", detail=error.detail, hint=hint) from None
 
 

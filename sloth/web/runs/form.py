@@ -153,7 +153,7 @@ def read_prices(provider: str, location: str, size: str) -> Prices:
     there = [
         SizePrice(name=x.name, price=x.prices[location], cpus=x.cpus, memory=x.memory) for x in sizes if location in x.prices
     ]
-    locations = sorted({place for each in sizes for place in each.prices})
+    locations = sorted({priced_location for each in sizes for priced_location in each.prices})
     return Prices(currency=listed.currency, locations=locations, sizes=sorted(there, key=lambda each: each.price))
 
 

@@ -94,11 +94,11 @@ class Launcher:
                 losses = None if approved.shown_losses is None else list(approved.shown_losses)
                 start = replace(start, words=list(approved.words), confirmed=list(approved.confirmed), shown_losses=losses)
                 start = replace(start, preview=False, lose_volumes=allows_data_loss(approved.words))
-            place = source.place
-            if place and change.overlay:
+            spec_location = source.place
+            if spec_location and change.overlay:
                 create_file(folder.path / "overlay.yaml", write_overlay(cluster, change.overlay))
-                place = SpecPlace([*place.files, str(folder.path / "overlay.yaml")], place.folder)
-            return self._spawn(folder, start, place)
+                spec_location = SpecPlace([*spec_location.files, str(folder.path / "overlay.yaml")], spec_location.folder)
+            return self._spawn(folder, start, spec_location)
 
     def offer_repetition(self, cluster: str, request: Request, by: str, plan: dict[str, list[str]], *, continues: str) -> Run:
         """Store a preview with this plan, for a verb whose command has no preview. No process is started."""
@@ -235,9 +235,9 @@ class Launcher:
                 if not (folder.path / "run.json").exists():
                     shutil.rmtree(folder.path)
 
-    def _spawn(self, folder: RunFolder, start: Start, place: SpecPlace | None) -> Run:
+    def _spawn(self, folder: RunFolder, start: Start, spec_location: SpecPlace | None) -> Run:
         start = replace(start, digest=self._add_plan(folder.id, start))
-        selection = [f"--file={name}" for name in place.files] if place else [f"--cluster={start.cluster}"]
+        selection = [f"--file={name}" for name in spec_location.files] if spec_location else [f"--cluster={start.cluster}"]
         command = [
             *self._choose_program(),
             *commands.add_options(start.words, [*selection, "--log-format=json", "--output=json"]),
@@ -258,7 +258,7 @@ class Launcher:
                 stdout=result,
                 stderr=lines,
                 pass_fds=[lock],
-                cwd=place.folder if place and Path(place.folder).is_dir() else None,
+                cwd=spec_location.folder if spec_location and Path(spec_location.folder).is_dir() else None,
                 env=environment,
                 start_new_session=True,
                 check=False,

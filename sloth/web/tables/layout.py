@@ -117,11 +117,11 @@ class Layout:
         self.columns = self._arrange([column for _, column in self._printed])
 
     def _arrange(self, own: Sequence[Column]) -> list[Column]:
-        place = [Column("Namespace", _NAMESPACE)] if self._resource.namespaced else []
+        namespace_column = [Column("Namespace", _NAMESPACE)] if self._resource.namespaced else []
         if self._fields and self._resource.plural == "events":  # their names and ages say nothing
-            return [own[0], Column("Type", _STATE, "state"), *place, *own[1:]]
+            return [own[0], Column("Type", _STATE, "state"), *namespace_column, *own[1:]]
         state = Column("Condition" if any(each.title.lower() == "status" for each in own) else "Status", _STATE, "state")
-        return [Column("Name", _NAME), state, *place, *own, Column("Age", _CREATED, "time")]
+        return [Column("Name", _NAME), state, *namespace_column, *own, Column("Age", _CREATED, "time")]
 
 
 def is_restarting(row: Row) -> bool:

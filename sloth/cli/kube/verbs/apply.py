@@ -211,8 +211,8 @@ def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None
                 cluster, plan.changes, chosen, how.force, how.recreate, how.writing.manager, how.take_over, client.strict
             )
             text += f"\nplan {_write(target, out, saved)[:12]} saved: sloth kube apply {out}"
-            if places := saved.list_unsealed():
-                target.say(f"Warning: {out} repeats what looks like credentials, unencrypted, from {', '.join(places[:5])}")
+            if fields := saved.list_unsealed():
+                target.say(f"Warning: {out} repeats what looks like credentials, unencrypted, from {', '.join(fields[:5])}")
     return Outcome("KubeDiff", text=text)
 
 
@@ -294,8 +294,8 @@ def finish(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, 
             return results.outcome()
         warn_unenforced(target, plan)
         if wait:
-            places = [(client.resource(each.resource), each.namespace, each.name) for each in done]
-            results.for_each([places], lambda each: client.wait_many(each, seconds=wait))
+            objects = [(client.resource(each.resource), each.namespace, each.name) for each in done]
+            results.for_each([objects], lambda each: client.wait_many(each, seconds=wait))
     return _report(target, client, plan, how, results)
 
 

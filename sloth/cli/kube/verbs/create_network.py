@@ -109,8 +109,8 @@ def ingress(
             raise UsageError("kube/target", f"`{text}` is not HOST/PATH=SERVICE:PORT", hint=_HINT)
         path = found["path"] or ""
         kind_of_path = "Prefix" if path.endswith("*") else "Exact"
-        place = {"path": path.removesuffix("*") or "/", "pathType": kind_of_path, "backend": _backend(found["backend"])}
-        hosts.setdefault(found["host"], []).append(place)
+        path_rule = {"path": path.removesuffix("*") or "/", "pathType": kind_of_path, "backend": _backend(found["backend"])}
+        hosts.setdefault(found["host"], []).append(path_rule)
         if found["tls"]:
             named = secrets.setdefault(found["secret"] or "", [])
             named += [found["host"]] if found["host"] and found["host"] not in named else []

@@ -154,9 +154,9 @@ def delete_selected(client: Client, found: Sequence[Selected], how: How, results
     done = [each for answer in answers if not isinstance(answer, ApiError) for each in answer]
     for each in done:
         stub = Selected(each.resource, each.namespace, each.name).stub
-        place = f" from {each.namespace} namespace" if each.namespace else ""
+        from_namespace = f" from {each.namespace} namespace" if each.namespace else ""
         results.add(stub, "")
-        results.add_line(f'{kind_of(stub)} "{each.name}" {"force deleted" if how.grace == 0 else "deleted"}{place}')
+        results.add_line(f'{kind_of(stub)} "{each.name}" {"force deleted" if how.grace == 0 else "deleted"}{from_namespace}')
     if wait:
         results.for_each([done], lambda gone: client.wait_deleted(gone, wait))
 

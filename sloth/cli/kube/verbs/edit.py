@@ -209,10 +209,10 @@ def _read_one(text: str) -> Object:
 def _read(text: str, before: Object) -> Object:
     """Parse the edited text. Raises UsageError if it is not exactly one object, or not the same object as `before`."""
     item = _read_one(text)
-    for place in ("apiVersion", "kind"):
-        if item.get(place) != before[place]:
-            raise UsageError("kube/edit", f"{place} cannot be changed", hint="edit it again")
-    for place in ("name", "namespace", "uid"):
-        if item["metadata"].get(place) != before["metadata"].get(place):
-            raise UsageError("kube/edit", f"metadata.{place} cannot be changed", hint="edit it again")
+    for field in ("apiVersion", "kind"):
+        if item.get(field) != before[field]:
+            raise UsageError("kube/edit", f"{field} cannot be changed", hint="edit it again")
+    for field in ("name", "namespace", "uid"):
+        if item["metadata"].get(field) != before["metadata"].get(field):
+            raise UsageError("kube/edit", f"metadata.{field} cannot be changed", hint="edit it again")
     return item

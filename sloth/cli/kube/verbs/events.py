@@ -119,9 +119,9 @@ def follow_events(target: KubeTarget, wanted: Wanted, stop: threading.Event | No
         found = _list_events(client, wanted, about)
         _write(target, wanted, found, head=wanted.head)
         seen = {(each["metadata"]["uid"], each["metadata"]["resourceVersion"]) for each in found}
-        place = "*" if about and not about.resource.namespaced else wanted.namespace or None
+        namespace = "*" if about and not about.resource.namespaced else wanted.namespace or None
         for event in client.watch(
-            "events", place, fields=about.fields() if about else "", stop=stop, seconds=target.patience or None
+            "events", namespace, fields=about.fields() if about else "", stop=stop, seconds=target.patience or None
         ):
             meta = event.object["metadata"]
             known = (meta["uid"], meta["resourceVersion"]) in seen

@@ -38,10 +38,10 @@ def explain(target: KubeTarget, field: Field, *, deep: Deep = False, max_depth: 
         fields = inner.get("properties") or {}
         if step not in fields:
             near = ", ".join(sorted(fields)) or "none"
-            place = f"{kind.singular or kind.kind.lower()}.{'.'.join(path)}"
+            field_path = f"{kind.singular or kind.kind.lower()}.{'.'.join(path)}"
             raise UsageError(
                 "kube/explain",
-                f"{place}: unknown field {step}",
+                f"{field_path}: unknown field {step}",
                 detail=f"fields: {near}",
                 hint=f"sloth kube explain {kind.plural}",
             )

@@ -54,17 +54,17 @@ def socket_cluster(name: str, path: str) -> Message:
     return _cluster(name, [{"pipe": {"path": path}}])
 
 
-def own_clusters(place: Place, settings: GatewaySettings) -> list[Message]:
+def own_clusters(layout: Place, settings: GatewaySettings) -> list[Message]:
     """Build the gateway's own clusters: the cache, the trace collector, and the server of the issuer's keys."""
     otlp, jwt = settings.otlp_endpoint, settings.jwt
     return [
-        socket_cluster(common.CACHE_CLUSTER, place.cache_socket),
-        _remote_cluster(common.OTLP_CLUSTER, otlp, place) if otlp else _cluster(common.OTLP_CLUSTER, []),
-        *([_remote_cluster(common.JWKS_CLUSTER, jwt.jwks, place)] if jwt and not jwt.is_inline else []),
+        socket_cluster(common.CACHE_CLUSTER, layout.cache_socket),
+        _remote_cluster(common.OTLP_CLUSTER, otlp, layout) if otlp else _cluster(common.OTLP_CLUSTER, []),
+        *([_remote_cluster(common.JWKS_CLUSTER, jwt.jwks, layout)] if jwt and not jwt.is_inline else []),
     ]
 
 
-def _remote_cluster(name: str, url: str, place: Place) -> Message:
+def _remote_cluster(name: str, url: str, layout: Place) -> Message:
     """Build the cluster of a server by its DNS name. Envoy verifies a certificate only if it is given CAs and a name."""
     parts = urlsplit(url)
     host, secure = parts.hostname or "", parts.scheme == "https"
@@ -73,7 +73,7 @@ def _remote_cluster(name: str, url: str, place: Place) -> Message:
     if secure:
         is_address = ":" in host or host.replace(".", "").isdigit()
         names = [{"san_type": "IP_ADDRESS" if is_address else "DNS", "matcher": {"exact": host}}]
-        trust = {"trusted_ca": {"filename": str(place.folder / common.TRUSTED_CAS)}, "match_typed_subject_alt_names": names}
+        trust = {"trusted_ca": {"filename": str(layout.folder / common.TRUSTED_CAS)}, "match_typed_subject_alt_names": names}
         context = {"validation_context": trust, "tls_params": {"tls_maximum_protocol_version": "TLSv1_3"}}
         cluster["transport_socket"] = extension(
             "tls", "transport_sockets.tls.v3.UpstreamTlsContext", sni="" if is_address else host, common_tls_context=context

@@ -28,7 +28,7 @@ def issuers_filter(issuers: Mapping[str, Jwt]) -> Message:
 
 def _describe_issuers(issuers: Mapping[str, Jwt]) -> Message:
     bearer = {"from_headers": [{"name": "authorization", "value_prefix": prefix} for prefix in ("Bearer ", "bearer ")]}
-    places: dict[str, Message] = {
+    token_locations: dict[str, Message] = {
         "http": bearer,
         "websocket": {**bearer, "from_params": ["access_token"]},  # a browser cannot give a WebSocket any header
         "strict": {"from_headers": [{"name": _STRICT}]},
@@ -37,7 +37,7 @@ def _describe_issuers(issuers: Mapping[str, Jwt]) -> Message:
     providers: Message = {}
     requirements: Message = {}
     for service, jwt in sorted(issuers.items()):
-        providers |= {f"{service}:{name}": _provider(jwt) | place for name, place in places.items()}
+        providers |= {f"{service}:{name}": _provider(jwt) | location for name, location in token_locations.items()}
         valid_or_absent = _any_of({"provider_name": f"{service}:strict"}, {"allow_missing": {}})
         requirements[f"{service}:optional"] = _any_of({"provider_name": f"{service}:lenient"}, valid_or_absent)
     return {"providers": providers, "requirement_map": requirements | {name: {"provider_name": name} for name in providers}}

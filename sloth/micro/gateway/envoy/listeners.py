@@ -79,7 +79,7 @@ _LOG_FIELDS = {
 }
 
 
-def bootstrap(place: Place) -> Message:
+def bootstrap(layout: Place) -> Message:
     """Build the configuration that Envoy reads at start. The bootstrap does not depend on the settings."""
     connections = extension(
         "envoy.resource_monitors.global_downstream_max_connections",
@@ -88,11 +88,11 @@ def bootstrap(place: Place) -> Message:
     )
     return {
         "node": {"id": "gateway", "cluster": "gateway"},
-        "admin": {"address": {"pipe": {"path": place.admin_socket, "mode": 0o660}}, "ignore_global_conn_limit": True},
-        "dynamic_resources": {"cds_config": place.watch(common.CLUSTERS), "lds_config": place.watch(common.LISTENERS)},
+        "admin": {"address": {"pipe": {"path": layout.admin_socket, "mode": 0o660}}, "ignore_global_conn_limit": True},
+        "dynamic_resources": {"cds_config": layout.watch(common.CLUSTERS), "lds_config": layout.watch(common.LISTENERS)},
         "static_resources": {
-            "clusters": [_untyped(socket_cluster(common.ADMIN_CLUSTER, place.admin_socket))],
-            "listeners": [_status_listener(place)] if place.status_port else [],
+            "clusters": [_untyped(socket_cluster(common.ADMIN_CLUSTER, layout.admin_socket))],
+            "listeners": [_status_listener(layout)] if layout.status_port else [],
         },
         "overload_manager": {"resource_monitors": [connections]},
         "layered_runtime": {"layers": [{"name": "sloth", "static_layer": _RUNTIME}]},
@@ -103,7 +103,7 @@ def _untyped(message: Message) -> Message:
     return {name: value for name, value in message.items() if name != "@type"}
 
 
-def _status_listener(place: Place) -> Message:
+def _status_listener(layout: Place) -> Message:
     """Build the listener for probes and metrics. The readiness probe's cluster exists only once all routes are loaded."""
     routes = [
         {"match": {"path": pod.LIVE_PATH}, "direct_response": {"status": 200}},
@@ -114,20 +114,20 @@ def _status_listener(place: Place) -> Message:
     manager = extension("http", _MANAGER, stat_prefix="status", route_config=table, http_filters=[_ROUTER])
     return {
         "name": "status",
-        "address": address(place.host, place.status_port),
+        "address": address(layout.host, layout.status_port),
         "ignore_global_conn_limit": True,
         "filter_chains": [{"filters": [manager]}],
     }
 
 
-def public_listener(place: Place, settings: GatewaySettings) -> Message:
+def public_listener(layout: Place, settings: GatewaySettings) -> Message:
     """Build the public listener. It depends only on the settings, because a change closes its connections one by one."""
     manager = extension(
         "http",
         _MANAGER,
         stat_prefix="gateway",
-        rds={"route_config_name": "routes", "config_source": place.watch(common.ROUTES)},
-        http_filters=_filters(place, settings),
+        rds={"route_config_name": "routes", "config_source": layout.watch(common.ROUTES)},
+        http_filters=_filters(layout, settings),
         normalize_path=True,
         merge_slashes=True,
         path_with_escaped_slashes_action="REJECT_REQUEST",
@@ -155,14 +155,14 @@ def public_listener(place: Place, settings: GatewaySettings) -> Message:
     return typed(
         "config.listener.v3.Listener",
         name="public",
-        address=address(place.host, place.port),
+        address=address(layout.host, layout.port),
         enable_reuse_port=False,  # or a second gateway would share the port without a word
         per_connection_buffer_limit_bytes=_BUFFER_BYTES,
-        filter_chains=[{"filters": [manager], **({"transport_socket": _tls(place, settings.tls)} if settings.tls else {})}],
+        filter_chains=[{"filters": [manager], **({"transport_socket": _tls(layout, settings.tls)} if settings.tls else {})}],
     )
 
 
-def _filters(place: Place, settings: GatewaySettings) -> list[Message]:
+def _filters(layout: Place, settings: GatewaySettings) -> list[Message]:
     """Build the HTTP filter chain, from which each route enables what it needs.
 
     Guards come before the cache, and before the rate limit, which strangers must not use up.
@@ -171,10 +171,10 @@ def _filters(place: Place, settings: GatewaySettings) -> list[Message]:
         _lua(common.COOKIES, "cookies.lua"),
         _lua(common.LOGIN, "login.lua"),
         jwt_filter(settings.jwt),
-        _discovered(common.ISSUERS, place.watch(common.ISSUER_KEYS), f"extensions.{JWT_TYPE}"),
+        _discovered(common.ISSUERS, layout.watch(common.ISSUER_KEYS), f"extensions.{JWT_TYPE}"),
         extension(common.RBAC, "filters.http.rbac.v3.RBAC"),
         _lua(common.CALLER, "caller.lua"),
-        _discovered(common.LIMIT, place.watch(common.LIMITS), _LIMIT_TYPE),
+        _discovered(common.LIMIT, layout.watch(common.LIMITS), _LIMIT_TYPE),
         _lua(common.PREFIX, "prefix.lua"),
         extension(common.BUFFER, "filters.http.buffer.v3.Buffer", max_request_bytes=1),
         _lua(common.CACHE, "cache.lua"),
@@ -300,13 +300,13 @@ def _access_log() -> Message:
     return extension("stdout", "access_loggers.stream.v3.StdoutAccessLog", log_format={"json_format": _LOG_FIELDS})
 
 
-def _tls(place: Place, tls: Tls) -> Message:
+def _tls(layout: Place, tls: Tls) -> Message:
     context: Message = {
         "alpn_protocols": ["h2", "http/1.1"],
-        "tls_certificate_sds_secret_configs": [{"name": "certificate", "sds_config": place.watch(common.CERTIFICATE)}],
+        "tls_certificate_sds_secret_configs": [{"name": "certificate", "sds_config": layout.watch(common.CERTIFICATE)}],
     }
     if tls.client_ca:
-        context["validation_context_sds_secret_config"] = {"name": "client-ca", "sds_config": place.watch(common.CLIENT_CA)}
+        context["validation_context_sds_secret_config"] = {"name": "client-ca", "sds_config": layout.watch(common.CLIENT_CA)}
     return extension(
         "tls",
         "transport_sockets.tls.v3.DownstreamTlsContext",

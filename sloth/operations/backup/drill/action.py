@@ -52,10 +52,10 @@ def drill_backup(options: Options, request: DrillRequest) -> Outcome:
     cluster = source.spec.name
     refuse_managed(source.spec, NO_BACKUP)
     record = state_of(options, cluster).load() or Record(cluster=cluster)
-    place = open_location(options, source)
-    manifest = choose(place, cluster, record, request.name, certain=True)
-    require_trust(options, place, record, manifest, allowed=None)
-    rows = catalogue(place, manifest.cluster, record)
+    location = open_location(options, source)
+    manifest = choose(location, cluster, record, request.name, certain=True)
+    require_trust(options, location, record, manifest, allowed=None)
+    rows = catalogue(location, manifest.cluster, record)
     is_newest = not request.name or not any(row.manifest and row.taken > manifest.taken for row in rows)
     result = DrillResult(manifest, replays_wal=is_newest, others=_check_catalogue(rows, manifest, named=bool(request.name)))
     copy = CopyCluster.of(options, cluster)
@@ -69,7 +69,7 @@ def drill_backup(options: Options, request: DrillRequest) -> Outcome:
         is_kept = False
         try:
             copy.prepare(options, source, record)
-            _run(options, request, copy, place, result)
+            _run(options, request, copy, location, result)
             is_kept = request.keep
         finally:
             _clean_up(copy, keep=is_kept)
@@ -91,11 +91,11 @@ def delete_copy(options: Options) -> Outcome:
     return Outcome("BackupDrillDeleted", data={"cluster": cluster, "deleted": found}, text=text)
 
 
-def _run(options: Options, request: DrillRequest, copy: CopyCluster, place: Place, result: DrillResult) -> None:
+def _run(options: Options, request: DrillRequest, copy: CopyCluster, location: Place, result: DrillResult) -> None:
     """Run the drill and fill in `result`, including a failed restore. Raises the errors that say nothing about the backup."""
     images = ImageSources(KeptImages(data_root(options), result.manifest.cluster).read(), mirror_dir(), pull=request.pull)
     try:
-        drill_copy(options, copy, place, result, images=images, wait=request.timeout, keep=request.keep)
+        drill_copy(options, copy, location, result, images=images, wait=request.timeout, keep=request.keep)
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:
@@ -172,9 +172,9 @@ def _describe(result: DrillResult, drill: LastDrill, copy: CopyCluster, warnings
     data = {**result.as_dict(drill), "kept": kept, "copy": copy.name, "kubeconfig": kubeconfig, "log": str(copy.log)}
     lines = [*warnings, *result.describe(drill)]
     if kept:
-        look = f"sloth kube get pods --all-namespaces --kubeconfig {quote(kubeconfig)}"
-        look = for_shell(look) if kubeconfig else f"docker exec -it sloth-{copy.name}-{result.node} bash"
-        lines += [f"the copy stays, with the cluster's Secrets and keys; to look at it: {look}", f"next: {DELETE}"]
+        inspect_command = f"sloth kube get pods --all-namespaces --kubeconfig {quote(kubeconfig)}"
+        inspect_command = for_shell(inspect_command) if kubeconfig else f"docker exec -it sloth-{copy.name}-{result.node} bash"
+        lines += [f"the copy stays, with the cluster's Secrets and keys; to look at it: {inspect_command}", f"next: {DELETE}"]
     elif any(check.detail.endswith("is not on this machine") for check in result.workloads):
         lines.append(f"next: sloth backup drill {drill.name} --pull")
     outcome = Outcome("BackupDrill", data=data, text="\n".join(lines), warnings=warnings, exit=_EXITS[drill.outcome])

@@ -28,7 +28,7 @@ from sloth.runtime.spec import load
 
 
 def drill_copy(
-    options: Options, copy: CopyCluster, place: Place, result: DrillResult, *, images: ImageSources, wait: float, keep: bool
+    options: Options, copy: CopyCluster, location: Place, result: DrillResult, *, images: ImageSources, wait: float, keep: bool
 ) -> None:
     """Restore into the drill cluster, and fill in `result`. Workloads get `wait` seconds. Raises SlothError, ManyErrors.
 
@@ -39,7 +39,7 @@ def drill_copy(
         result.node = f"{context.loaded.spec.pools[0].name}-1"
         request = Restoring(name=manifest.name, begun=int(time.time()), node=result.node)
         volumes = RestoreVolumes(
-            context, ReadOnlyPlace(place), manifest, request.begun, any_node=True, follows_logs=result.replays_wal
+            context, ReadOnlyPlace(location), manifest, request.begun, any_node=True, follows_logs=result.replays_wal
         )
         earlier = NoteEarlierPods(context.tools.distribution)
         confine = ConfinePods(context.tools.distribution, result.node)

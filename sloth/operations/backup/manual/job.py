@@ -45,17 +45,20 @@ class Stored:
     warnings: Sequence[str] = ()
 
 
-def store_with_volumes(context: RunContext, place: Place, wanted: BackupVolumesSpec, flags: VolumeFlags) -> Stored:
+def store_with_volumes(context: RunContext, location: Place, wanted: BackupVolumesSpec, flags: VolumeFlags) -> Stored:
     """Store a snapshot and the `wanted` volumes. A failed volume does not stop the other volumes. Raises SlothError."""
     spec, distribution = context.loaded.spec, context.tools.distribution
-    cluster, selection = _prepare(context, place, wanted)
+    cluster, selection = _prepare(context, location, wanted)
     flags.require_claims(selection)
     made = CreatedBackup()
     cluster = run_more(context, cluster, BackupKeys(make_keys), MakeBackup(distribution, made))
     keys = keys_of(context.record)
     assert keys is not None  # noqa: S101  BackupKeys has run
-    fields = {"volume_scope": "chosen" if flags.chooses else "spec", **seal_snapshot(check_created(context, made, place), keys)}
-    with offer_route(spec, context.record, place) as route:
+    fields = {
+        "volume_scope": "chosen" if flags.chooses else "spec",
+        **seal_snapshot(check_created(context, made, location), keys),
+    }
+    with offer_route(spec, context.record, location) as route:
         start = StartJob(
             distribution=distribution,
             wanted=wanted,
@@ -64,22 +67,22 @@ def store_with_volumes(context: RunContext, place: Place, wanted: BackupVolumesS
             route=route,
             name=made.name,
             fields=fields,
-            usable=list_usable(place.sizes(), spec.name, time.time()),
+            usable=list_usable(location.sizes(), spec.name, time.time()),
         )
         cluster = run_more(context, cluster, start)
-    with _open_follower(context, cluster, place) as follower:
+    with _open_follower(context, cluster, location) as follower:
         with _stopping(follower) if start.is_relayed else _leaving(made.name, made.node, is_own=True):
             is_scheduled = bool(spec.backup.schedule or installed_schedule(context.record)[0])
             with suppress(StateError):  # the key may not be allowed to delete
-                remove_unfinished(place, spec.name, scheduled=is_scheduled or not start.is_relayed)
+                remove_unfinished(location, spec.name, scheduled=is_scheduled or not start.is_relayed)
             status = follower.follow()
         made.manifest = _read_manifest(status, made)
     if start.is_relayed:
         made.archive = f"{JOB}/spool/{made.archive.rpartition('/')[2]}"
-        download_archive(context, cluster, made, place)
-        manifest = store_manifest(context, made, place)
+        download_archive(context, cluster, made, location)
+        manifest = store_manifest(context, made, location)
     else:
-        manifest = note_stored(context, made, place)
+        manifest = note_stored(context, made, location)
     return Stored(manifest, cluster, _list_warnings(selection, wanted, status))
 
 
@@ -99,13 +102,13 @@ def list_failures(manifest: Manifest) -> list[SlothError]:
     return failures
 
 
-def _prepare(context: RunContext, place: Place, wanted: BackupVolumesSpec) -> tuple[Cluster, Selection]:
+def _prepare(context: RunContext, location: Place, wanted: BackupVolumesSpec) -> tuple[Cluster, Selection]:
     """Prepare the job, after waiting for any earlier job. That job is no substitute: its data is older than this command."""
     prepare = PrepareJob(context.tools.distribution, wanted)
     cluster = context.run([*find_server_phases(context.tools), prepare], context.cluster(as_recorded=True))
     while prepare.running:
         context.adapters.emit(Event(kind="note", title=Activity(f"waiting for {prepare.running}, which is still being made")))
-        with _open_follower(context, cluster, place) as follower, _leaving(prepare.running, server_of(cluster).name):
+        with _open_follower(context, cluster, location) as follower, _leaving(prepare.running, server_of(cluster).name):
             follower.follow()
         cluster = run_more(context, cluster, prepare)
     return cluster, prepare.selection
@@ -116,8 +119,8 @@ def run_more(context: RunContext, cluster: Cluster, *phases: Phase) -> Cluster:
     return context.run([Connect(context.tools.login_for, rotate=False), *phases], cluster)
 
 
-def _open_follower(context: RunContext, cluster: Cluster, place: Place) -> Follower:
-    return Follower(context.login(server_of(cluster), cluster), place, context.adapters.emit)
+def _open_follower(context: RunContext, cluster: Cluster, location: Place) -> Follower:
+    return Follower(context.login(server_of(cluster), cluster), location, context.adapters.emit)
 
 
 @contextmanager

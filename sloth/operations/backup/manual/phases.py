@@ -116,9 +116,9 @@ class StartJob:
             if not is_silence(failure):
                 error = flat([failure])[0]
                 yield Say(text=f"{name} takes no part in the backup: {error.summary}; {error.hint}", warning=True)
-        silent = {name: failure for name, failure in failures.items() if is_silence(failure)}
+        unreachable = {name: failure for name, failure in failures.items() if is_silence(failure)}
         serving = [node for node in nodes if self.selection.needs(node.name) and node.name not in failures]
-        return cluster.with_silent(silent), serving
+        return cluster.with_silent(unreachable), serving
 
     def _releases_holds(self, node: Node, cluster: Cluster) -> bool:
         """Return whether `node` must start the stopped workloads again if the job's node is lost."""

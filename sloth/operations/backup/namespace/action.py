@@ -72,12 +72,12 @@ def restore_namespace(options: Options, request: Request) -> Outcome:
     _refuse_system_namespace(request.namespace)
     if request.overwrite:
         guard_protection(options, loaded, "its objects cannot be overwritten")
-    place = open_location(options, loaded)
+    location = open_location(options, loaded)
     with run_context(options, loaded, Command("restore-namespace", RECOVERING)) as context, as_one_run(context) as failures:
         begun = _use_api(context, "Inspect the namespace", lambda client: _await_namespace(client, context, request.namespace))
         if begun and not request.backup:
             options.user.notify(f"continuing the unfinished restore of {begun}")
-        saved = find_namespace(context, place, request.namespace, request.backup or begun, allowed=request.allow_data_loss)
+        saved = find_namespace(context, location, request.namespace, request.backup or begun, allowed=request.allow_data_loss)
         claims = Claims(saved)
         addons = context.record.addons
         plan = _use_api(context, "Compare with the backup", lambda client: _compare(client, claims, request, addons))

@@ -52,15 +52,15 @@ class _Lacking(Exception):
     """A backup cannot be used to restore the namespace. The message continues a sentence about the backup."""
 
 
-def find_namespace(context: RunContext, place: Place, namespace: str, backup: str, *, allowed: bool = False) -> Saved:
+def find_namespace(context: RunContext, location: Place, namespace: str, backup: str, *, allowed: bool = False) -> Saved:
     """Read the namespace from `backup`, or from the newest backup that has the namespace with contents. Raises SlothError."""
     cluster = context.loaded.spec.name
-    first = choose(place, cluster, context.record, backup)
-    require_trust(context.options, place, context.record, first, allowed=allowed)
-    rows = [] if backup else [row for row in catalogue(place, cluster, context.record) if not row.superseded]
+    first = choose(location, cluster, context.record, backup)
+    require_trust(context.options, location, context.record, first, allowed=allowed)
+    rows = [] if backup else [row for row in catalogue(location, cluster, context.record) if not row.superseded]
     older = [row.manifest for row in rows if row.manifest and row.taken < first.taken]
     passed_over: dict[str, str] = {}
-    with open_reader(context, place, first) as reader:
+    with open_reader(context, location, first) as reader:
         for manifest in (first, *older):
             refuse_unread(manifest, rows, context.record, with_volumes=False)
             try:

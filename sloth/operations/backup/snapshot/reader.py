@@ -127,16 +127,16 @@ class Reader:
 
 
 @contextmanager
-def open_reader(context: RunContext, place: Place, newest: Manifest) -> Iterator[Reader]:
+def open_reader(context: RunContext, location: Place, newest: Manifest) -> Iterator[Reader]:
     """Start a reader that can open `newest` and older backups. Raises SlothError."""
     cluster, problem = _find_server(context, newest)
     where = server_of(cluster).name if cluster else "this machine"
     try:
         with ExitStack() as stack:
             if cluster:
-                yield _start_on_server(stack, context, place, cluster)
+                yield _start_on_server(stack, context, location, cluster)
             else:
-                yield _start_here(stack, context, place, problem)
+                yield _start_here(stack, context, location, problem)
     except Ended as cause:
         raise _not_readable(where, str(cause)) from cause
 
@@ -156,16 +156,16 @@ def _find_server(context: RunContext, newest: Manifest) -> tuple[Cluster | None,
     return cluster, ""
 
 
-def _start_on_server(stack: ExitStack, context: RunContext, place: Place, cluster: Cluster) -> Reader:
+def _start_on_server(stack: ExitStack, context: RunContext, location: Place, cluster: Cluster) -> Reader:
     node, distribution = server_of(cluster), context.tools.distribution
     etcd = require_backups(distribution).scratch_etcd(cluster)
     server = distribution.scratch_api_server() if isinstance(distribution, HasApiServerProgram) else _NO_PROGRAM
     dialogue = stack.enter_context(start_on_node(context.login(node, cluster), write_script(RUN, etcd, server)))
     lacking = {SERVER} if server is _NO_PROGRAM else set()
-    return Reader(context, place, dialogue, node.name, cluster.architecture(node.name), lacking)
+    return Reader(context, location, dialogue, node.name, cluster.architecture(node.name), lacking)
 
 
-def _start_here(stack: ExitStack, context: RunContext, place: Place, problem: str) -> Reader:
+def _start_here(stack: ExitStack, context: RunContext, location: Place, problem: str) -> Reader:
     system, architecture = this_machine()
     if system != "linux":
         summary = "reading a backup needs a control-plane node or Linux: kube-apiserver is not released for this system"
@@ -173,7 +173,7 @@ def _start_here(stack: ExitStack, context: RunContext, place: Place, problem: st
     context.options.user.notify(f"no node can read the backup: {problem}")
     root = data_root(context.options).resolve() / "clusters" / context.loaded.spec.name
     dialogue = stack.enter_context(start_here(write_script(str(root), _NO_PROGRAM, _NO_PROGRAM)))
-    return Reader(context, place, dialogue, "this machine", architecture, {SERVER, *ETCD})
+    return Reader(context, location, dialogue, "this machine", architecture, {SERVER, *ETCD})
 
 
 def write_script(root: str, etcd: tuple[str, str], server: tuple[str, str]) -> str:

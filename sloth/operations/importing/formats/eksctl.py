@@ -82,12 +82,12 @@ def _carry_addon(draft: Draft, addon: Setting) -> None:
     if not (has_version or has_values):
         draft.skip("EKS installs it", name)
         return
-    place = at("kubernetes.addons", Item(name.text))
-    draft.put(place, {"name": name.text}, name)
+    location = at("kubernetes.addons", Item(name.text))
+    draft.put(location, {"name": name.text}, name)
     if has_version:
-        draft.copy((*place, "version"), version)
+        draft.copy((*location, "version"), version)
     if has_values:
-        draft.put((*place, "configurationValues"), values.plain(), *values.walk())
+        draft.put((*location, "configurationValues"), values.plain(), *values.walk())
 
 
 def _carry_endpoint(draft: Draft, document: Setting) -> None:
@@ -161,7 +161,7 @@ def _carry_group(draft: Draft, document: Setting, group: Setting) -> Place:
 
 
 def _can_run_dns(draft: Draft, pool: Place) -> bool:
-    taints = [entry.value for place, entry in draft.entries.items() if place[:-1] == (*pool, "taints")]
+    taints = [entry.value for location, entry in draft.entries.items() if location[:-1] == (*pool, "taints")]
     nodes = draft.get((*pool, "count")) or (draft.get((*pool, "autoscale")) or {}).get("min")
     return bool(nodes) and all(taint.endswith("PreferNoSchedule") for taint in taints)
 

@@ -193,13 +193,13 @@ def _carry_firewall(draft: Draft, document: Setting) -> None:
 
 
 def _carry_outbound(draft: Draft, rule: Setting) -> None:
-    place = at("providers.hcloud.outbound")
-    draft.put(place, [], restricts=True)  # one rule closes all other ports, also if it cannot be carried over
+    location = at("providers.hcloud.outbound")
+    draft.put(location, [], restricts=True)  # one rule closes all other ports, also if it cannot be carried over
     draft.note("providers.hcloud.outbound always allows ICMP, DNS, NTP, the ports 80 and 443, and the mesh")
     port, protocol, networks = (rule[key] for key in ("port", "protocol", "destination_ips"))
     ports = "1-65535" if port.text == "any" or not port else port.number or port.text
     value = {"port": ports, "protocol": protocol.text or "tcp", "to": [network.text for network in networks] or None}
-    draft.append(place, value, port, protocol, rule["direction"], *networks)
+    draft.append(location, value, port, protocol, rule["direction"], *networks)
     draft.skip("it is a comment", rule["description"])
 
 

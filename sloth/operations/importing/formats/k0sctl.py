@@ -233,14 +233,14 @@ def _carry_chart(draft: Draft, chart: Setting, repositories: Setting) -> None:
     fields = {"name": name, "chart": address, "version": chart["version"].text, "namespace": chart["namespace"].text}
     if name != release:
         fields["releaseName"] = release
-    place = at("addons", Item(name))
+    location = at("addons", Item(name))
     if not name:
         draft.lose("it has no name", chart)
     elif "://" not in address or "@" in address.partition("@sha256:")[0]:
         draft.lose("its chart is not at a known address without a login", chart)
-    elif draft.put(place, {key: value for key, value in fields.items() if value}, *sources):
-        draft.copy((*place, "timeout"), chart["timeout"])
-        carry_values(draft, place, read_embedded(chart["values"]))
+    elif draft.put(location, {key: value for key, value in fields.items() if value}, *sources):
+        draft.copy((*location, "timeout"), chart["timeout"])
+        carry_values(draft, location, read_embedded(chart["values"]))
         _carry_login(draft, name, repository)
         draft.note("`sloth up` starts the charts: set `enabled: false` on those that need old data, or share addresses or DNS")
 

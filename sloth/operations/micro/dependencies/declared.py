@@ -40,8 +40,8 @@ def check_declarations(project: Project, lock: Path | None, *, locking: bool = F
     """Raise ConfigError, with file and line, if libraries would be left out or come from another source."""
     problems = [] if lock else list(_find_unread(project))
     if "dependencies" in project.dynamic and not (lock or locking):
-        place = _locate(project, r"\bdynamic\s*=")
-        problems.append(f"{place}: dynamic dependencies need a lock: run `sloth micro install`, or list them in [project]")
+        location = _locate(project, r"\bdynamic\s*=")
+        problems.append(f"{location}: dynamic dependencies need a lock: run `sloth micro install`, or list them in [project]")
     if "sloth" in map(name_requirement, project.dependencies):
         problems.append(f"{locate_requirement(project, 'sloth')}: `sloth` on the index is another project: remove it")
     refuse_sources(project, [*problems, *_find_unused_sources(project)])
@@ -72,8 +72,8 @@ def _find_unused_sources(project: Project) -> Iterator[str]:
     wanted = set(map(name_requirement, list_requirements(project)))
     for name in list_sources(project):
         if name_requirement(name) not in wanted:
-            place = _locate(project, rf"{re.escape(name)}\W*[=.\]]")
-            yield f"{place}: no dependency is named {name}, so this source has no effect: add it to `dependencies`"
+            location = _locate(project, rf"{re.escape(name)}\W*[=.\]]")
+            yield f"{location}: no dependency is named {name}, so this source has no effect: add it to `dependencies`"
 
 
 def refuse_sources(project: Project, problems: list[str]) -> None:
@@ -97,8 +97,8 @@ def _find_unread(project: Project) -> Iterator[str]:
     for tool, key in _OTHER_TABLES:
         table = read_table(project, "tool", tool, key)
         if table and not (isinstance(table, dict) and table.keys() == {"python"}):
-            place = _locate(project, rf"{tool}\.{key}", rf"\b{tool}\b")
-            yield f"{place}: uv does not read tool.{tool}.{key}: move it to [project] and [tool.uv]"
+            location = _locate(project, rf"{tool}\.{key}", rf"\b{tool}\b")
+            yield f"{location}: uv does not read tool.{tool}.{key}: move it to [project] and [tool.uv]"
     for name in _OTHER_LOCKS:
         if (project.folder / name).is_file():
             yield f"{name}:1: only uv.lock counts as a lock: run `uv lock`, and test with its versions"

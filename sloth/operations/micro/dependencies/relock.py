@@ -81,8 +81,8 @@ def _list_needed(project: Project, lock: Path) -> set[str]:
 
 def _refuse(project: Project, indexes: Mapping[str, set[str]], why: str) -> None:
     problems = [
-        f"{locate_requirement(project, name)}: {name} is locked from {redact(place)}, {why}, or name one in [tool.uv.sources]"
+        f"{locate_requirement(project, name)}: {name} is locked from {redact(index)}, {why}, or name one in [tool.uv.sources]"
         for name, places in sorted(indexes.items())
-        for place in sorted(places)
+        for index in sorted(places)
     ]
     refuse_sources(project, problems)

@@ -144,9 +144,9 @@ def _has_default_index(folder: Path) -> bool:
     return False
 
 
-def _normalize(place: str, base: Path) -> str:
-    place = place.removeprefix("file://")
-    return re.sub(r"//[^/]*@", "//", place).rstrip("/") if "://" in place else str((base / place).resolve())
+def _normalize(index: str, base: Path) -> str:
+    index = index.removeprefix("file://")
+    return re.sub(r"//[^/]*@", "//", index).rstrip("/") if "://" in index else str((base / index).resolve())
 
 
 def read_locked(lock: Path) -> list[dict[str, Any]]:
@@ -161,8 +161,8 @@ def list_registries(lock: Path) -> dict[str, set[str]]:
     """Return the indexes of each library that the lock takes from an index."""
     found: dict[str, set[str]] = {}
     for each in read_locked(lock):
-        if place := each["source"].get("registry"):
-            found.setdefault(each["name"], set()).add(_normalize(str(place), lock.parent))
+        if index := each["source"].get("registry"):
+            found.setdefault(each["name"], set()).add(_normalize(str(index), lock.parent))
     return found
 
 

@@ -41,9 +41,9 @@ def wait_for_answer(address: str) -> bool:
     A new forwarder or load balancer accepts connections before it forwards them.
     """
     parts, end = urlsplit(address), time.monotonic() + stretched(_ANSWER_SECONDS)
-    place = (parts.hostname, parts.port or (443 if parts.scheme == "https" else 80))
+    endpoint = (parts.hostname, parts.port or (443 if parts.scheme == "https" else 80))
     while time.monotonic() < end:
-        with suppress(OSError), socket.create_connection(place, timeout=5) as connection:
+        with suppress(OSError), socket.create_connection(endpoint, timeout=5) as connection:
             if parts.scheme == "https":
                 context = ssl.create_default_context()
                 context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # nothing is sent

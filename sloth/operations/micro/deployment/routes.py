@@ -74,8 +74,8 @@ def _fetch_document(target: Target, service: Object) -> dict[str, Any] | str:
         return "this command follows only plain paths"
     ports = service["spec"].get("ports") or [{}]
     port = next((each for each in ports if each.get("name") == "http"), ports[0])
-    place = f"/api/v1/namespaces/{about['namespace']}/services/{about['name']}:{port.get('name') or ''}/proxy{path}"
+    url = f"/api/v1/namespaces/{about['namespace']}/services/{about['name']}:{port.get('name') or ''}/proxy{path}"
     try:
-        return target.client.ask(Request("GET", place))
+        return target.client.ask(Request("GET", url))
     except (SlothError, msgspec.MsgspecError) as error:
         return str(error)

@@ -58,8 +58,8 @@ class Home:
         return self.broker is not None and self.broker.stage == "moving"
 
     def create_object(self, version: str, kind: str, name: str, **body: Any) -> Object:
-        place = {} if kind.startswith("Cluster") else {"namespace": self.namespace}
-        return {"apiVersion": version, "kind": kind, "metadata": {"name": name, **place, "labels": self.select(name)}, **body}
+        scope = {} if kind.startswith("Cluster") else {"namespace": self.namespace}
+        return {"apiVersion": version, "kind": kind, "metadata": {"name": name, **scope, "labels": self.select(name)}, **body}
 
     def select(self, name: str) -> dict[str, str]:
         return {NAME_LABEL: name[:63].rstrip("-"), PROJECT_LABEL: self.project}

@@ -54,10 +54,12 @@ def select_code(folder: Path, warn: Callable[[str], None], databases: Sequence[s
         warn(f"{name} looks like a credential and stays out of the image: use `secrets` of [tool.sloth.micro.deploy]")
         del found[name]
     for link in links:
-        target, place = Path(os.path.realpath(link)), link.relative_to(folder)
-        behind = {(place / path.relative_to(target)).as_posix(): path for path in found.values() if path.is_relative_to(target)}
+        target, relative = Path(os.path.realpath(link)), link.relative_to(folder)
+        behind = {
+            (relative / path.relative_to(target)).as_posix(): path for path in found.values() if path.is_relative_to(target)
+        }
         if not behind or not target.is_relative_to(folder):
-            warn(f"{place} is a link to something that is not in the image, and stays out")
+            warn(f"{relative} is a link to something that is not in the image, and stays out")
         else:
             found |= behind
     if missing := sorted(str(path) for path in wanted - set(found.values())):

@@ -149,7 +149,7 @@ def _is_portable(about: Path, *, has_own_source: bool) -> bool:
     return "any" in systems and not re.search(r"\.(so[.\d]*|dylib),", (about / "RECORD").read_text("utf-8"))
 
 
-def _write_site(target: Path, place: str, platform: Platform) -> None:
+def _write_site(target: Path, directory: str, platform: Platform) -> None:
     """Write the installed packages as a layer.
 
     Scripts and install records are omitted, because they name this machine or the installer.
@@ -162,5 +162,5 @@ def _write_site(target: Path, place: str, platform: Platform) -> None:
     ):
         for path in site.glob(name):
             path.unlink()
-    compile_modules(site, place, platform.python, platform.interpreter)
-    write_layer(target, files_below(site, place))
+    compile_modules(site, directory, platform.python, platform.interpreter)
+    write_layer(target, files_below(site, directory))

@@ -198,21 +198,21 @@ class _Writer:
         return _Parameter(name, write_union(self._read_simple(about, lists=False) or {"string": "str"}), True)
 
     def _read_parameters(self, route: str, described: dict[tuple[str, str], Object], taken: set[str]) -> Iterator[_Parameter]:
-        for (place, key), about in described.items():
-            if place == "path" or (place == "header" and key in _OWN_HEADERS):
+        for (location, key), about in described.items():
+            if location == "path" or (location == "header" and key in _OWN_HEADERS):
                 continue
             required = bool(about.get("required"))
             union = self._read_simple(
-                about, lists=place == "query" and about.get("explode", about.get("style", "form") == "form")
+                about, lists=location == "query" and about.get("explode", about.get("style", "form") == "form")
             )
-            if not (union and key and (place == "query" or (place == "header" and _HEADER.fullmatch(key)))):
+            if not (union and key and (location == "query" or (location == "header" and _HEADER.fullmatch(key)))):
                 if required:
-                    raise _Unsupported(f"clients cannot send its {place} parameter {key}")
-                self.skipped.append(f"{route}: the optional {place} parameter {key}")
+                    raise _Unsupported(f"clients cannot send its {location} parameter {key}")
+                self.skipped.append(f"{route}: the optional {location} parameter {key}")
                 continue
             name, annotation = claim_member(key, taken), write_union(union | ({} if required else NULL))
-            if place == "header" or name != key or "array" in union:
-                annotation = f"Annotated[{annotation}, micro.{place.title()}({write_literal(key)})]"
+            if location == "header" or name != key or "array" in union:
+                annotation = f"Annotated[{annotation}, micro.{location.title()}({write_literal(key)})]"
             yield _Parameter(name, annotation, required)
 
     def _read_simple(self, about: Object, *, lists: bool) -> Union:

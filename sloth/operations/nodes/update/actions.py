@@ -75,9 +75,9 @@ def update_nodes(options: Options, request: Request, *, yes: bool = False) -> Ou
 
 def _name_left_out(outcome: Outcome, cluster: Cluster, request: Request) -> Outcome:
     """Add the selected nodes that are unreachable to the outcome. `up` installs no updates, so they need this command again."""
-    silent = {name: cluster.silent[name] for name in request.select(cluster) if name in cluster.silent}
-    cluster = replace(cluster, silent=silent).with_waiting("its updates", silent)
-    return name_silent(outcome, cluster, then=f"sloth nodes update {' '.join(silent)}")
+    unreachable = {name: cluster.silent[name] for name in request.select(cluster) if name in cluster.silent}
+    cluster = replace(cluster, silent=unreachable).with_waiting("its updates", unreachable)
+    return name_silent(outcome, cluster, then=f"sloth nodes update {' '.join(unreachable)}")
 
 
 def abort_update(options: Options, request: Request) -> Outcome:

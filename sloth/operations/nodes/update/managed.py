@@ -67,7 +67,7 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
     """Replace the nodes of pools that have an old image. Raises SlothError."""
     if request.names or request.role == "control-plane" or request.resume or request.batch or request.canary is not None:
         refuse_managed(context.loaded.spec, NO_NODE_UPDATE)
-    cluster, look = inspect_managed(context)
+    cluster, inspection = inspect_managed(context)
     name, found = cluster.spec.name, FindImages(request.pools)
     if unknown := sorted(set(request.pools) - {pool.name for pool in cluster.spec.pools}):
         raise UsageError("usage/unknown-pool", f"{name} has no pool {', '.join(unknown)}", hint="sloth nodes list")
@@ -76,7 +76,7 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
     data["images"] = dict(found.newer)
     if not found.newer:
         return Outcome("NodesUpdate", data=data, text=f"{name}: the pools have the newest images")
-    blockers = _list_blockers(cluster, look)
+    blockers = _list_blockers(cluster, inspection)
     prediction = PredictOutages(list_upgrade_steps(cluster.members, found.newer))
     context.attempt([prediction], cluster)
     data["order"] = [[member.name for member in cluster.members if member.group == pool] for pool in found.newer]
@@ -102,8 +102,8 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
     )
 
 
-def _list_blockers(cluster: Cluster, look: Look) -> list[Finding]:
+def _list_blockers(cluster: Cluster, inspection: Look) -> list[Finding]:
     layout = current(cluster)
     if cluster.record.upgrade or list_outdated_pools(layout, layout.version):
         return [blocks("nodes", "an upgrade of Kubernetes is not finished", "sloth upgrade plan")]
-    return [each for each in look.findings(cluster, cluster.version) if each.severity == Severity.CRITICAL]
+    return [each for each in inspection.findings(cluster, cluster.version) if each.severity == Severity.CRITICAL]

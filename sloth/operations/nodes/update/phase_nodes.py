@@ -77,8 +77,8 @@ class UpdateNodes:
                 break
             cluster = yield from _save(cluster, replace(progress, begun=group))
             stopping = Halt(partial(_make_halt_error, group), self.request.resume_command)
-            turn = self._make_turn(cluster, group)
-            cluster = yield from stopping(turn.guard(self._take_turn(turn, cluster, group), cluster, group))
+            batch = self._make_turn(cluster, group)
+            cluster = yield from stopping(batch.guard(self._take_turn(batch, cluster, group), cluster, group))
             if self.own in self.rebooted:
                 return cluster
             self.finished.extend(group)
@@ -91,16 +91,16 @@ class UpdateNodes:
         workloads = workloads_are_well(kubectl_of(self.distribution), progress.failing, progress.workloads)
         return Turn(self.distribution, server, why=progress.note, resume=resume, workloads=workloads, tell=self.pace.tell)
 
-    def _take_turn(self, turn: Turn, cluster: Cluster, group: tuple[str, ...]) -> PhaseRun:
-        server = turn.server
+    def _take_turn(self, batch: Turn, cluster: Cluster, group: tuple[str, ...]) -> PhaseRun:
+        server = batch.server
         failures: Failures = {}
         with_work = [name for name in group if self.plan.updates[name].has_work]
         if with_work:
             yield from self._guard(cluster, server, with_work)
-            yield from turn.drain(cluster, with_work)
+            yield from batch.drain(cluster, with_work)
             to_reboot, failures = yield from _install(with_work)
             if to_reboot:  # an installation takes minutes, in which a node may be uncordoned or a member fail
-                yield from turn.drain(cluster, to_reboot, reboots=True)
+                yield from batch.drain(cluster, to_reboot, reboots=True)
                 yield from self._guard(cluster, server, to_reboot)
             if to_reboot == [self.own]:
                 yield Each(title=f"schedule the reboot of {self.own}", scripts={self.own: begin_reboot(OWN_REBOOT_DELAY)})
@@ -110,9 +110,9 @@ class UpdateNodes:
             failures |= lost
         steps = [step for name in group if name not in failures for step in self._wait_for_node(cluster, name)]
         yield Each(title=f"wait for {name_some(group)}", scripts={server.name: once(steps)})
-        cluster = yield from turn.finish(cluster, {name: failures.get(name) for name in group})
+        cluster = yield from batch.finish(cluster, {name: failures.get(name) for name in group})
         if self.pace.pause and group != self.plan.order[-1]:
-            yield from turn.pause(cluster, group, self.pace.pause)
+            yield from batch.pause(cluster, group, self.pace.pause)
         return cluster
 
     def _guard(self, cluster: Cluster, server: Node, names: Sequence[str]) -> Generator[Order, Any, None]:
